@@ -16,7 +16,6 @@ import io.flaredb.client.lease.LeaseId;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -85,13 +84,6 @@ class LeaseFailoverTest {
         db =
                 FlareDb.connect(
                         pd.address().toString(), FlareDbOptions.defaults().withTimeout(DEADLINE));
-        await().atMost(DEADLINE)
-                .until(() ->
-                        stores.stream()
-                                .allMatch(store ->
-                                        store.node()
-                                                .clusterVersion()
-                                                .isEnabled(ClusterFeature.EXPIRY_AND_WATCH)));
     }
 
     @AfterAll

@@ -82,7 +82,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
-    /** The cluster version is too low for the request, or too high for the calling node. */
+    /** The cluster version is too high for the calling node. */
     public static final class VersionMismatch extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 

@@ -142,7 +142,6 @@ public final class StoreNode implements AutoCloseable {
                         readPool,
                         options.watchLimits(),
                         options.environment(),
-                        clusterVersion,
                         onFatal);
         this.leaseLookup =
                 new LeaseLookup(
@@ -159,7 +158,6 @@ public final class StoreNode implements AutoCloseable {
                         options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX,
                         writeAdmission,
                         options.environment(),
-                        clusterVersion,
                         leases,
                         onFatal);
     }
@@ -212,7 +210,13 @@ public final class StoreNode implements AutoCloseable {
                         registered.getClusterId(),
                         registered.getStoreId());
         assignedIdentity = joined;
-        clusterVersion.raiseTo(registered.getClusterVersion());
+        int version = registered.getClusterVersion(); // 0: a rebuilt PD has not determined it yet
+        if (version != 0 && version < ClusterVersion.LATEST) {
+            throw PdException.rejected(
+                    "the cluster version is %d, but this build supports only version %d; run the same build as the other nodes"
+                            .formatted(version, ClusterVersion.LATEST));
+        }
+        clusterVersion.raiseTo(version);
         if (!joined.equals(stored)) {
             if (stored.storeId() != 0) { // under another ID, the store would delete its replicas
                 throw PdException.rejected(

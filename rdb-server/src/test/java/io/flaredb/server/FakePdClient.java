@@ -46,6 +46,7 @@ public final class FakePdClient implements PdClient {
                             .build());
     volatile long rejectedRegion; // 0 for none
     int missingStores;
+    int clusterVersion;
     boolean failsAfterBootstrap;
     volatile @Nullable PdException heartbeatFailure; // thrown by store heartbeats
 
@@ -71,6 +72,7 @@ public final class FakePdClient implements PdClient {
     public RegisterStoreResponse register(RegisterStoreRequest request) {
         registrations.add(request);
         return RegisterStoreResponse.newBuilder()
+                .setClusterVersion(clusterVersion)
                 .setClusterId(clusterId)
                 .setStoreId(STORE_ID)
                 .build();

@@ -208,6 +208,16 @@ class StoreNodeTest {
     }
 
     @Test
+    void doesNotJoinAClusterOfAnEarlierBuild() {
+        pd.clusterVersion = 3;
+        try (StoreNode node = StoreNode.open(dataDir, OPTIONS, _ -> {})) {
+            assertThatThrownBy(() -> node.join(pd, ""))
+                    .hasMessageStartingWith(
+                            "the cluster version is 3, but this build supports only");
+        }
+    }
+
+    @Test
     void failsWhenAnotherStoreTakesItsAddress() {
         List<Throwable> fatal = new CopyOnWriteArrayList<>();
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, fatal::add)) {

@@ -60,15 +60,6 @@ public enum ColumnFamily {
         return REPLICATED;
     }
 
-    /**
-     * Returns whether a data directory gets this column family only when it first stores expiry or
-     * watch state. Until then the column family counts as empty, and the previous release can still
-     * open the directory.
-     */
-    public boolean isCreatedOnDemand() {
-        return this == EXPIRY || this == LEASES || this == HISTORY;
-    }
-
     public Scope scope() {
         return scope;
     }

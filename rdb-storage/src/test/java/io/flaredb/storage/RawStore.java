@@ -28,7 +28,9 @@ public final class RawStore {
                 RocksStore database =
                         RocksStore.open(directory, StorageOptions.defaults(), new RowCache(0));
                 WriteBatch batch = new WriteBatch()) {
-            database.createFamily(family);
+            if (database.missingFamilies().contains(family)) {
+                database.createFamily(family);
+            }
             batch.put(database.handle(family), key.unsafeArray(), value);
             database.write(batch);
         } catch (RocksDBException e) {

@@ -82,10 +82,6 @@ record DevDirectory(Path path) {
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb"
                             + " server'");
         }
-        if (Files.exists(path.resolve("store-1"))) {
-            throw unusable(
-                    "was created by --nodes of an earlier release; start its subdirectories with 'flaredb pd' and 'flaredb server'");
-        }
         boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || nodes() > 0;
         if (!hasLayout) {
             DataDirectory.checkUsable(path);

@@ -31,8 +31,7 @@ public interface Watches {
      * @throws InvalidRequestException if the range is empty or a bound is too long, or if the
      *     cursor belongs to another cluster or another range
      * @throws AccessDeniedException if the caller may not read the whole range
-     * @throws RequestRejectedException if a store has reached a limit on the number of watches, or
-     *     if the cluster version does not support watches
+     * @throws RequestRejectedException if a store has reached a limit on the number of watches
      * @throws UnavailableException if the watch is not established within the client's timeout
      */
     Watch watch(KeyRange range, WatchOptions options, WatchListener listener);

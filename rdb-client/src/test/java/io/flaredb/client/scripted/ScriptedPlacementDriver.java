@@ -11,8 +11,6 @@ import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
-import io.flaredb.proto.pd.GetConfigRequest;
-import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.GetTsoRequest;
@@ -39,7 +37,6 @@ import org.jspecify.annotations.Nullable;
 /** A placement driver whose responses are controlled by the test. */
 public final class ScriptedPlacementDriver extends PlacementDriverGrpc.PlacementDriverImplBase {
     public volatile long clusterId = 77;
-    public volatile int clusterVersion = 2;
     public volatile List<RegionRoute> routes = List.of();
 
     public volatile int routesPerResponse = 1_000;
@@ -169,12 +166,6 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
                                         .toList())
                         .build());
         scans.incrementAndGet();
-    }
-
-    @Override
-    public void getConfig(GetConfigRequest request, StreamObserver<GetConfigResponse> out) {
-        out.onNext(GetConfigResponse.newBuilder().setClusterVersion(clusterVersion).build());
-        out.onCompleted();
     }
 
     @Override

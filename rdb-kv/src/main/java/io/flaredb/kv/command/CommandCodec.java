@@ -21,20 +21,16 @@ import java.util.List;
  * raw put             [u8 1][u16 key size][key][value]
  * raw delete          [u8 2][key]
  * raw put all         [u8 3][u32 count] count x [u16 key size][key][u32 value size][value]
- * compare-and-swap    [u8 4][u64 expected version][u16 key size][key][value]
+ * compare-and-swap    [u8 4][expiry][u64 expected version][u16 key size][key][value]
  * compare-and-delete  [u8 5][u64 expected version][key]
  * CAS batch           [u8 8][u32 count] count x [u8 step][u64 expected version][u16 key size][key]
- *                       step 1: swap, followed by [u32 value size][value]; 2: delete; 3: check
+ *                       step 1: swap; 2: delete; 3: check; 4: put, which has no expected version
+ *                       a swap or put is followed by [u32 value size][value][expiry]
  * raw delete range    [u8 13][u16 start size][start][u16 end size][end]
  * CAS delete range    [u8 14][u16 start size][start][u16 end size][end]
- * CAS put             [u8 15][u16 key size][key][value]
- * CAS increment       [u8 16][i64 delta][key]
- *
- * Cluster version 3:
- * write with expiry   [u8 22][expiry, not keep][compare-and-swap, CAS put or CAS increment]
+ * CAS put             [u8 15][expiry][u16 key size][key][value]
+ * CAS increment       [u8 16][expiry][i64 delta][key]
  * reject ended lease  [u8 23][lease ID, 16 bytes]
- * CAS batch step 4    a swap as in step 1, followed by [expiry, not keep]
- * CAS batch step 5    a put: [u8 5][u16 key size][key][u32 value size][value][expiry]
  *
  * expiry              [u8 0] keep; [u8 1] clear; [u8 2][u64 TTL ms]; [u8 3][lease ID, 16 bytes]
  * </pre>
@@ -52,14 +48,12 @@ final class CommandCodec {
     private static final byte CAS_DELETE_RANGE = 14;
     private static final byte CAS_PUT = 15;
     private static final byte CAS_INCREMENT = 16;
-    private static final byte WITH_EXPIRY = 22;
     private static final byte REJECT_ENDED_LEASE = 23;
 
     private static final byte STEP_SWAP = 1;
     private static final byte STEP_DELETE = 2;
     private static final byte STEP_CHECK = 3;
-    private static final byte STEP_SWAP_WITH_EXPIRY = 4;
-    private static final byte STEP_PUT = 5;
+    private static final byte STEP_PUT = 4;
 
     private static final byte EXPIRY_KEEP = 0;
     private static final byte EXPIRY_CLEAR = 1;
@@ -71,12 +65,8 @@ final class CommandCodec {
     private CommandCodec() {}
 
     static int sizeOf(Command command) {
-        int prefix =
-                command instanceof Command.CasWrite write && !isKeep(write.expiry())
-                        ? 1 + expirySize(write.expiry())
-                        : 0;
-        return prefix
-                + 1
+        return 1
+                + (command instanceof Command.CasWrite write ? expirySize(write.expiry()) : 0)
                 + switch (command) {
                     case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
                     case Command.LeaseCommand lease -> LeaseCommandCodec.sizeOf(lease);
@@ -107,9 +97,7 @@ final class CommandCodec {
     }
 
     static ByteBuffer put(ByteBuffer out, Command command) {
-        if (command instanceof Command.CasWrite write && !isKeep(write.expiry())) {
-            putExpiry(out.put(WITH_EXPIRY), write.expiry());
-        }
+
         return switch (command) {
             case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
             case Command.RejectEndedLease(Bytes leaseId) ->
@@ -124,12 +112,12 @@ final class CommandCodec {
             }
             case Command.RawDeleteRange(KeyRange range) ->
                     putRange(out.put(RAW_DELETE_RANGE), range);
-            case Command.CasPut(Bytes key, Bytes value, _) ->
-                    putKey(out.put(CAS_PUT), key).put(value.unsafeArray());
-            case Command.CasIncrement(Bytes key, long delta, _) ->
-                    out.put(CAS_INCREMENT).putLong(delta).put(key.unsafeArray());
-            case Command.CompareAndSwap(Bytes key, long expected, Bytes value, _) ->
-                    putKey(out.put(COMPARE_AND_SWAP).putLong(expected), key)
+            case Command.CasPut(Bytes key, Bytes value, var expiry) ->
+                    putKey(putExpiry(out.put(CAS_PUT), expiry), key).put(value.unsafeArray());
+            case Command.CasIncrement(Bytes key, long delta, var expiry) ->
+                    putExpiry(out.put(CAS_INCREMENT), expiry).putLong(delta).put(key.unsafeArray());
+            case Command.CompareAndSwap(Bytes key, long expected, Bytes value, var expiry) ->
+                    putKey(putExpiry(out.put(COMPARE_AND_SWAP), expiry).putLong(expected), key)
                             .put(value.unsafeArray());
             case Command.CompareAndDelete(Bytes key, long expected) ->
                     out.put(COMPARE_AND_DELETE).putLong(expected).put(key.unsafeArray());
@@ -150,11 +138,19 @@ final class CommandCodec {
             case RAW_DELETE -> new Command.RawDelete(getRest(in));
             case RAW_PUT_ALL -> new Command.RawPutAll(getEntries(in));
             case RAW_DELETE_RANGE -> new Command.RawDeleteRange(getRange(in));
-            case CAS_PUT, CAS_INCREMENT, COMPARE_AND_SWAP ->
-                    getCasWrite(tag, in, ExpiryChange.KEEP);
-            case WITH_EXPIRY -> {
-                ExpiryChange expiry = getChangedExpiry(in);
-                yield getCasWrite(in.get(), in, expiry);
+            case CAS_PUT -> {
+                ExpiryChange expiry = getExpiry(in);
+                yield new Command.CasPut(getKey(in), getRest(in), expiry);
+            }
+            case CAS_INCREMENT -> {
+                ExpiryChange expiry = getExpiry(in);
+                long delta = in.getLong();
+                yield new Command.CasIncrement(getRest(in), delta, expiry);
+            }
+            case COMPARE_AND_SWAP -> {
+                ExpiryChange expiry = getExpiry(in);
+                long expected = in.getLong();
+                yield new Command.CompareAndSwap(getKey(in), expected, getRest(in), expiry);
             }
             case LeaseCommandCodec.GRANT,
                     LeaseCommandCodec.RENEW,
@@ -172,25 +168,6 @@ final class CommandCodec {
         };
     }
 
-    private static Command getCasWrite(byte tag, ByteBuffer in, ExpiryChange expiry) {
-        return switch (tag) {
-            case CAS_PUT -> new Command.CasPut(getKey(in), getRest(in), expiry);
-            case CAS_INCREMENT -> {
-                long delta = in.getLong();
-                yield new Command.CasIncrement(getRest(in), delta, expiry);
-            }
-            case COMPARE_AND_SWAP -> {
-                long expected = in.getLong();
-                yield new Command.CompareAndSwap(getKey(in), expected, getRest(in), expiry);
-            }
-            default -> throw unknownTag("a write with an expiry in the Raft log", tag);
-        };
-    }
-
-    private static boolean isKeep(ExpiryChange expiry) {
-        return expiry instanceof ExpiryChange.Keep;
-    }
-
     private static int expirySize(ExpiryChange expiry) {
         return switch (expiry) {
             case ExpiryChange.Keep _, ExpiryChange.Clear _ -> 1;
@@ -199,14 +176,14 @@ final class CommandCodec {
         };
     }
 
-    private static void putExpiry(ByteBuffer out, ExpiryChange expiry) {
-        switch (expiry) {
+    private static ByteBuffer putExpiry(ByteBuffer out, ExpiryChange expiry) {
+        return switch (expiry) {
             case ExpiryChange.Keep _ -> out.put(EXPIRY_KEEP);
             case ExpiryChange.Clear _ -> out.put(EXPIRY_CLEAR);
             case ExpiryChange.After(long ttlMillis) -> out.put(EXPIRY_AFTER).putLong(ttlMillis);
             case ExpiryChange.Attach(Bytes leaseId) ->
                     out.put(EXPIRY_ATTACH).put(leaseId.unsafeArray());
-        }
+        };
     }
 
     private static ExpiryChange getExpiry(ByteBuffer in) {
@@ -218,15 +195,6 @@ final class CommandCodec {
             case EXPIRY_ATTACH -> new ExpiryChange.Attach(getLeaseId(in));
             default -> throw unknownTag("an expiry in the Raft log", tag);
         };
-    }
-
-    /** A swap or single write that keeps the expiry has only the encoding of cluster version 1. */
-    private static ExpiryChange getChangedExpiry(ByteBuffer in) {
-        ExpiryChange expiry = getExpiry(in);
-        if (isKeep(expiry)) {
-            throw unknownTag("an expiry in the Raft log", EXPIRY_KEEP);
-        }
-        return expiry;
     }
 
     static Bytes getLeaseId(ByteBuffer in) {
@@ -260,7 +228,7 @@ final class CommandCodec {
 
     private static byte stepTag(CasStep step) {
         return switch (step) {
-            case CasStep.Swap swap -> isKeep(swap.expiry()) ? STEP_SWAP : STEP_SWAP_WITH_EXPIRY;
+            case CasStep.Swap _ -> STEP_SWAP;
             case CasStep.Put _ -> STEP_PUT;
             case CasStep.Delete _ -> STEP_DELETE;
             case CasStep.Check _ -> STEP_CHECK;
@@ -270,24 +238,20 @@ final class CommandCodec {
     private static int stepSize(CasStep step) {
         int size = 1 + keySize(step.key()) + (step instanceof CasStep.Conditional ? Long.BYTES : 0);
         if (step instanceof CasStep.Write write) {
-            size += Integer.BYTES + write.value().size();
-            size += stepTag(step) == STEP_SWAP ? 0 : expirySize(write.expiry());
+            size += Integer.BYTES + write.value().size() + expirySize(write.expiry());
         }
         return size;
     }
 
     private static void putStep(ByteBuffer out, CasStep step) {
-        byte tag = stepTag(step);
-        out.put(tag);
+        out.put(stepTag(step));
         if (step instanceof CasStep.Conditional conditional) {
             out.putLong(conditional.expectedVersion());
         }
         putKey(out, step.key());
         if (step instanceof CasStep.Write write) {
             putValue(out, write.value());
-            if (tag != STEP_SWAP) {
-                putExpiry(out, write.expiry());
-            }
+            putExpiry(out, write.expiry());
         }
     }
 
@@ -322,13 +286,8 @@ final class CommandCodec {
             steps.add(
                     switch (tag) {
                         case STEP_SWAP ->
-                                new CasStep.Swap(key, expected, getBytes(in, in.getInt()));
-                        case STEP_SWAP_WITH_EXPIRY ->
                                 new CasStep.Swap(
-                                        key,
-                                        expected,
-                                        getBytes(in, in.getInt()),
-                                        getChangedExpiry(in));
+                                        key, expected, getBytes(in, in.getInt()), getExpiry(in));
                         case STEP_PUT ->
                                 new CasStep.Put(key, getBytes(in, in.getInt()), getExpiry(in));
                         case STEP_DELETE -> new CasStep.Delete(key, expected);

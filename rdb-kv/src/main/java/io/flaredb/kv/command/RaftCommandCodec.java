@@ -12,7 +12,7 @@ import java.util.function.Function;
  * Encodes and decodes the entries of a region's Raft log. All numbers are big-endian.
  *
  * <pre>
- * write             a command, see CommandCodec (tags 1 to 5, 8, 13 to 16, 22 and 23)
+ * write             a command, see CommandCodec (tags 1 to 5, 8, 13 to 16 and 23)
  * update region     [u8 6][descriptor]
  * compute hash      [u8 7][u64 check id]
  * idempotent write  [u8 9][request id][u64 now ms][command]
@@ -22,19 +22,17 @@ import java.util.function.Function;
  * version base      [u8 17][u64 base]
  * renew versions    [u8 18][u32 count] count x [u16 key size][key]
  * expire all        [u8 19][u64 now ms]
- * owned write       [u8 20][u64 owner][request id][u64 now ms][command]; cluster version 2
- * owned resolve     [u8 21][u64 owner][request id][u64 now ms]; cluster version 2
- * tick              [u8 24]; cluster version 3
- * expire            [u8 25][u32 count] count x [u16 key size][key]; cluster version 3
- * expire attached   [u8 26][u32 count] count x [u16 key size][key][lease ID]; cluster version 3
- * stamped           [u8 32][u64 region time ms][any other entry]; cluster version 3
- * mark watched      [u8 44]; cluster version 3
+ * tick              [u8 24]
+ * expire            [u8 25][u32 count] count x [u16 key size][key]
+ * expire attached   [u8 26][u32 count] count x [u16 key size][key][lease ID]
+ * stamped           [u8 32][u64 region time ms][any other entry]
+ * mark watched      [u8 44]
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
+ *                   [u64 owner, or 0]
  * </pre>
  *
- * <p>Log entries outlive upgrades. Never change the layout of a tag; assign a new tag instead. This
- * class and {@link CommandCodec} share one tag space.
+ * <p>This class and {@link CommandCodec} share one tag space.
  */
 public final class RaftCommandCodec {
     private static final byte UPDATE_REGION = 6;
@@ -46,8 +44,6 @@ public final class RaftCommandCodec {
     private static final byte RAISE_VERSION_BASE = 17;
     private static final byte RENEW_VERSIONS = 18;
     private static final byte EXPIRE_ALL_SESSIONS = 19;
-    private static final byte OWNED_WRITE = 20;
-    private static final byte OWNED_RESOLVE = 21;
     private static final byte TICK = 24;
     private static final byte EXPIRE = 25;
     private static final byte EXPIRE_ATTACHED = 26;
@@ -55,7 +51,7 @@ public final class RaftCommandCodec {
     private static final byte MARK_WATCHED = 44;
 
     /** The tag, the request ID and the time. */
-    private static final int SESSION_HEADER_BYTES = 1 + 4 * Long.BYTES + Long.BYTES;
+    private static final int SESSION_HEADER_BYTES = 1 + 5 * Long.BYTES + Long.BYTES;
 
     private RaftCommandCodec() {}
 
@@ -72,9 +68,9 @@ public final class RaftCommandCodec {
     public static int sizeOf(RaftCommand entry) {
         return switch (entry) {
             case RaftCommand.Write(Command command) -> CommandCodec.sizeOf(command);
-            case RaftCommand.IdempotentWrite(var id, _, Command command) ->
-                    headerSize(id) + CommandCodec.sizeOf(command);
-            case RaftCommand.ResolveWrite(var id, _) -> headerSize(id);
+            case RaftCommand.IdempotentWrite(_, _, Command command) ->
+                    SESSION_HEADER_BYTES + CommandCodec.sizeOf(command);
+            case RaftCommand.ResolveWrite(_, _) -> SESSION_HEADER_BYTES;
             case RaftCommand.Batch(var parts) -> {
                 int size = 1 + Integer.BYTES;
                 for (RaftCommand.ClientCommand part : parts) {
@@ -108,12 +104,9 @@ public final class RaftCommandCodec {
             case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
             case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) ->
                     CommandCodec.put(
-                            putId(out.put(id.hasOwner() ? OWNED_WRITE : IDEMPOTENT_WRITE), id)
-                                    .putLong(nowMillis),
-                            command);
+                            putId(out.put(IDEMPOTENT_WRITE), id).putLong(nowMillis), command);
             case RaftCommand.ResolveWrite(var id, long nowMillis) ->
-                    putId(out.put(id.hasOwner() ? OWNED_RESOLVE : RESOLVE_WRITE), id)
-                            .putLong(nowMillis);
+                    putId(out.put(RESOLVE_WRITE), id).putLong(nowMillis);
             case RaftCommand.Batch(var parts) -> {
                 out.put(BATCH).putInt(parts.size());
                 parts.forEach(part -> put(out.putInt(sizeOf(part)), part));
@@ -153,18 +146,13 @@ public final class RaftCommandCodec {
         return out;
     }
 
-    private static int headerSize(ClientRequestId id) {
-        return SESSION_HEADER_BYTES + (id.hasOwner() ? Long.BYTES : 0);
-    }
-
     private static ByteBuffer putId(ByteBuffer out, ClientRequestId id) {
-        if (id.hasOwner()) {
-            out.putLong(id.owner());
-        }
+
         return out.putLong(id.clientId())
                 .putLong(id.sessionStartMillis())
                 .putLong(id.sequence())
-                .putLong(id.lowestInFlight());
+                .putLong(id.lowestInFlight())
+                .putLong(id.owner());
     }
 
     /**
@@ -198,13 +186,10 @@ public final class RaftCommandCodec {
         return switch (tag) {
             case UPDATE_REGION -> new RaftCommand.UpdateRegion(CommandCodec.getRest(in));
             case COMPUTE_HASH -> new RaftCommand.ComputeHash(in.getLong());
-            case IDEMPOTENT_WRITE, OWNED_WRITE ->
+            case IDEMPOTENT_WRITE ->
                     new RaftCommand.IdempotentWrite(
-                            getId(in, tag == OWNED_WRITE),
-                            in.getLong(),
-                            CommandCodec.get(in.get(), in));
-            case RESOLVE_WRITE, OWNED_RESOLVE ->
-                    new RaftCommand.ResolveWrite(getId(in, tag == OWNED_RESOLVE), in.getLong());
+                            getId(in), in.getLong(), CommandCodec.get(in.get(), in));
+            case RESOLVE_WRITE -> new RaftCommand.ResolveWrite(getId(in), in.getLong());
             case EXPIRE_SESSIONS -> new RaftCommand.ExpireSessions(in.getLong());
             case BATCH -> getBatch(in);
             case RAISE_VERSION_BASE -> new RaftCommand.RaiseVersionBase(in.getLong());
@@ -270,11 +255,8 @@ public final class RaftCommandCodec {
         return new RaftCommand.Batch(parts);
     }
 
-    private static ClientRequestId getId(ByteBuffer in, boolean hasOwner) {
-        long owner = hasOwner ? in.getLong() : ClientRequestId.NO_OWNER;
-        if (hasOwner && owner == ClientRequestId.NO_OWNER) {
-            throw new IllegalArgumentException("the owner of a session is 0");
-        }
-        return new ClientRequestId(in.getLong(), in.getLong(), in.getLong(), in.getLong(), owner);
+    private static ClientRequestId getId(ByteBuffer in) {
+        return new ClientRequestId(
+                in.getLong(), in.getLong(), in.getLong(), in.getLong(), in.getLong());
     }
 }

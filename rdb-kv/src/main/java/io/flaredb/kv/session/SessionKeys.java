@@ -10,16 +10,12 @@ import java.nio.ByteBuffer;
  * Kinds are u8, slots are u32 and all other numbers are u64. All are big-endian.
  *
  * <pre>
- * key                                                value
- * [region id][1]                                     [clock ms][retained from ms]
- * [region id][2][client id][session start ms]        [lowest][last active ms][last log position]
- * [region id][4][client id][session start ms][slot]  see ResultBlock
- * [region id][5][owner]                              [retained from ms]
- * [region id][6][owner][client id][session start ms]        as kind 2
- * [region id][7][owner][client id][session start ms][slot]  as kind 4
+ * key                                                       value
+ * [region id][1]                                            [clock ms][retained from ms]
+ * [region id][2][owner][client id][session start ms]        [lowest][last active ms][last position]
+ * [region id][4][owner][client id][session start ms][slot]  see ResultBlock
+ * [region id][5][owner]                                     [retained from ms]
  * </pre>
- *
- * <p>Kinds 2 and 4 hold the sessions that have no owner. Kinds 5 to 7 need cluster version 2.
  *
  * <p>A log position is the log index times 1,024, plus the command's offset within a batch entry.
  *
@@ -32,10 +28,8 @@ final class SessionKeys {
     static final byte SESSION = 2;
     static final byte BLOCK = 4;
     static final byte OWNER_FLOOR = 5;
-    static final byte OWNED_SESSION = 6;
-    static final byte OWNED_BLOCK = 7;
 
-    private static final int SESSION_BYTES = 3 * Long.BYTES + 1;
+    private static final int SESSION_BYTES = 4 * Long.BYTES + 1;
 
     private SessionKeys() {}
 
@@ -52,35 +46,25 @@ final class SessionKeys {
     }
 
     static byte[] session(RegionId region, SessionId session) {
-        return start(session.hasOwner() ? OWNED_SESSION : SESSION, region, session, 0).array();
+        return start(SESSION, region, session, 0).array();
     }
 
     static byte[] block(RegionId region, SessionId session, long block) {
-        return start(blockKind(session), region, session, Integer.BYTES)
-                .putInt(ResultBlock.slot(block))
-                .array();
+        return start(BLOCK, region, session, Integer.BYTES).putInt(ResultBlock.slot(block)).array();
     }
 
     /** Returns the range that contains all result blocks of a session. */
     static KeyRange blocks(RegionId region, SessionId session) {
-        return KeyRange.startingWith(
-                Bytes.wrap(start(blockKind(session), region, session, 0).array()));
-    }
-
-    private static byte blockKind(SessionId session) {
-        return session.hasOwner() ? OWNED_BLOCK : BLOCK;
+        return KeyRange.startingWith(Bytes.wrap(start(BLOCK, region, session, 0).array()));
     }
 
     private static ByteBuffer start(
             byte kind, RegionId region, SessionId session, int suffixBytes) {
-        int ownerBytes = session.hasOwner() ? Long.BYTES : 0;
-        ByteBuffer key =
-                ByteBuffer.allocate(SESSION_BYTES + ownerBytes + suffixBytes)
-                        .putLong(region.value())
-                        .put(kind);
-        if (session.hasOwner()) {
-            key.putLong(session.owner());
-        }
-        return key.putLong(session.clientId()).putLong(session.startMillis());
+        return ByteBuffer.allocate(SESSION_BYTES + suffixBytes)
+                .putLong(region.value())
+                .put(kind)
+                .putLong(session.owner())
+                .putLong(session.clientId())
+                .putLong(session.startMillis());
     }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.kv.session;
 
-import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -79,7 +78,6 @@ public final class SessionStore {
         SessionTable decoded = decode(stored);
         checksum.accept(u64(decoded.clockMillis()));
         checksum.accept(u64(decoded.floors().shared()));
-        // Without owners, the checksum equals that of cluster version 1.
         decoded.floors()
                 .byOwner()
                 .forEach((owner, floor) -> {
@@ -87,9 +85,7 @@ public final class SessionStore {
                     checksum.accept(u64(floor));
                 });
         for (SessionState session : decoded.sessions()) {
-            if (session.id().hasOwner()) {
-                checksum.accept(u64(session.id().owner()));
-            }
+            checksum.accept(u64(session.id().owner()));
             checksum.accept(u64(session.id().clientId()));
             checksum.accept(u64(session.id().startMillis()));
             checksum.accept(u64(session.lowest()));
@@ -126,28 +122,26 @@ public final class SessionStore {
             ByteBuffer key = ByteBuffer.wrap(entry.key().unsafeArray());
             ByteBuffer value = ByteBuffer.wrap(entry.value().unsafeArray());
             key.getLong(); // the region ID
-            byte kind = key.get();
-            switch (kind) {
+            switch (key.get()) {
                 case SessionKeys.CLOCK -> {
                     clockMillis = value.getLong();
                     sharedFloor = value.getLong();
                 }
                 case SessionKeys.OWNER_FLOOR -> ownerFloors.put(key.getLong(), value.getLong());
-                case SessionKeys.SESSION, SessionKeys.OWNED_SESSION -> {
-                    SessionId id = sessionId(key, kind == SessionKeys.OWNED_SESSION);
+                case SessionKeys.SESSION -> {
+                    SessionId id = sessionId(key);
                     sessions.put(
                             id,
                             new SessionState(
                                     id, value.getLong(), value.getLong(), value.getLong()));
                 }
-                case SessionKeys.BLOCK, SessionKeys.OWNED_BLOCK ->
-                        addBlock(sessionId(key, kind == SessionKeys.OWNED_BLOCK), key, value);
+                case SessionKeys.BLOCK -> addBlock(sessionId(key), key, value);
                 default -> throw ResultCodec.corrupt();
             }
         }
 
-        private static SessionId sessionId(ByteBuffer key, boolean hasOwner) {
-            long owner = hasOwner ? key.getLong() : ClientRequestId.NO_OWNER;
+        private static SessionId sessionId(ByteBuffer key) {
+            long owner = key.getLong();
             return new SessionId(key.getLong(), key.getLong(), owner);
         }
 

@@ -120,7 +120,7 @@ class RaftCommandCodecTest {
         RaftCommand swap =
                 new RaftCommand.Write(new Command.CompareAndSwap(KEY, 258, Bytes.utf8("value")));
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(swap)))
-                .isEqualTo("0400000000000001020003" + "6b6579" + "76616c7565");
+                .isEqualTo("040000000000000001020003" + "6b6579" + "76616c7565");
     }
 
     @Test
@@ -137,6 +137,7 @@ class RaftCommandCodecTest {
                                 + "0000000000000002"
                                 + "0000000000000004"
                                 + "0000000000000003"
+                                + "0000000000000000"
                                 + "0000000000000005"
                                 + "0100036b6579"
                                 + "76");
@@ -148,10 +149,9 @@ class RaftCommandCodecTest {
         Command swap = new Command.CasBatch(List.of(new CasStep.Swap(KEY, 2, Bytes.utf8("v"))));
 
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(new RaftCommand.Write(put))))
-                .isEqualTo("16" + "020000000000000102" + "0f00036b657976");
+                .isEqualTo("0f" + "020000000000000102" + "00036b657976");
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(new RaftCommand.Write(swap))))
-                .as("a step that keeps the expiry has the encoding of cluster version 1")
-                .isEqualTo("0800000001" + "010000000000000002" + "00036b6579" + "0000000176");
+                .isEqualTo("0800000001" + "010000000000000002" + "00036b6579" + "000000017600");
     }
 
     @Test

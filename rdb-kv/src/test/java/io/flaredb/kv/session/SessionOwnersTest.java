@@ -119,7 +119,7 @@ class SessionOwnersTest extends StateMachineFixture {
     }
 
     @Test
-    void ownerReceivesTheResultOfAWriteFromBeforeTheUpgrade() {
+    void ownerReceivesTheResultOfAWriteFromBeforeTheClusterWasSecured() {
         write(id(NO_OWNER, 1, START));
 
         assertThat(write(id(ALICE, 1, START))).isInstanceOf(DedupResult.Duplicate.class);

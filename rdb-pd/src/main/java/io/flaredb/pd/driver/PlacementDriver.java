@@ -166,10 +166,6 @@ public final class PlacementDriver implements AutoCloseable {
         return clusterId;
     }
 
-    public int clusterVersion() {
-        return state.current().clusterVersion();
-    }
-
     /** Returns the number of times that the cluster's placement driver has been rebuilt. */
     public long generation() {
         return state.generation();

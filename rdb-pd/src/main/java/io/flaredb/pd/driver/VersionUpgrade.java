@@ -6,7 +6,6 @@ import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.NodeVersion;
-import io.flaredb.rpc.version.ClusterVersion;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -54,7 +53,7 @@ public record VersionUpgrade(MetadataStore metadata, NodeVersion own) {
                     return raised.get()
                             ? new Change(
                                     state.withClusterVersion(version),
-                                    MetadataCodec.clusterVersion(version))
+                                    List.of(MetadataCodec.clusterVersion(version)))
                             : new Change(state, List.of());
                 });
         if (raised.get()) {
@@ -75,7 +74,7 @@ public record VersionUpgrade(MetadataStore metadata, NodeVersion own) {
 
     private int commonVersion(ClusterState state, Stream<NodeVersion> members) {
         return Stream.concat(state.stores().values().stream().map(StoreRecord::version), members)
-                .mapToInt(ClusterVersion::supportedBy)
-                .reduce(ClusterVersion.supportedBy(own), Math::min);
+                .mapToInt(NodeVersion::getMaxClusterVersion)
+                .reduce(own.getMaxClusterVersion(), Math::min);
     }
 }

@@ -17,7 +17,6 @@ import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.OnBehalfOf;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -150,7 +149,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         }
         int version =
                 survey.nodes().stream()
-                        .mapToInt(node -> ClusterVersion.supportedBy(node.getVersion()))
+                        .mapToInt(node -> node.getVersion().getMaxClusterVersion())
                         .min()
                         .orElseThrow();
         return create(request, nodes, version);
@@ -231,7 +230,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                 FIRST_MEMBER_ID,
                 Stream.concat(
                                 Stream.of(MetadataCodec.config(config)),
-                                MetadataCodec.clusterVersion(version).stream())
+                                Stream.of(MetadataCodec.clusterVersion(version)))
                         .toList());
         LOG.info("created cluster {}", request.getClusterId());
         return InitClusterResponse.newBuilder().setNodes(nodes).build();

@@ -2,13 +2,11 @@ package io.flaredb.pd.metadata;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.rpc.version.ClusterVersion;
 import java.util.Collection;
 import java.util.List;
@@ -264,18 +262,6 @@ public record ClusterState(
     public ClusterState withClusterVersion(int raised) {
         return new ClusterState(
                 nextStoreId, nextPeerId, stores, regions, config, steps, members, recovery, raised);
-    }
-
-    /**
-     * Checks that every node supports a feature.
-     *
-     * @throws PlacementDriverException.VersionMismatch if the cluster version is too low
-     */
-    public void require(ClusterFeature feature) {
-        if (!feature.isEnabledAt(clusterVersion)) {
-            throw new PlacementDriverException.VersionMismatch(
-                    feature.disabledMessage(clusterVersion));
-        }
     }
 
     public ClusterState withMembers(MemberList changed) {

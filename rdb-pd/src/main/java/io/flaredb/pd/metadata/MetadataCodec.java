@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * <pre>
  * key                        value
  * -------------------------  ---------------------------------------------------------------
- * "cluster-version"          [u64 version]; absent at version 1, whose releases reject this key
+ * "cluster-version"          [u64 version]
  * "access-policy"            [u32 n] n x [u64 request id][authpb.AccessPolicy]
  * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
  * "lost-stores"              [u64 highest version base] n x [u64 id of a banned store]
@@ -51,12 +51,11 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Writing an empty value deletes the key. The cluster ID is stored in the data directory's
- * identity. The "bootstrap" entry that earlier versions wrote is ignored.
+ * identity.
  */
 public final class MetadataCodec {
     private static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
     private static final Bytes MEMBERS = Bytes.utf8("members");
-    private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
     private static final Bytes CLUSTER_VERSION = Bytes.utf8("cluster-version");
     private static final Bytes ACCESS_POLICY = Bytes.utf8("access-policy");
     private static final Bytes CONFIG = Bytes.utf8("config");
@@ -100,11 +99,8 @@ public final class MetadataCodec {
         return new RawEntry(TSO_HIGH_WATER_MARK, u64(bound));
     }
 
-    /** Returns the entries that record a cluster version. The first version has none. */
-    public static List<RawEntry> clusterVersion(int version) {
-        return version <= ClusterVersion.FIRST
-                ? List.of()
-                : List.of(new RawEntry(CLUSTER_VERSION, u64(version)));
+    public static RawEntry clusterVersion(int version) {
+        return new RawEntry(CLUSTER_VERSION, u64(version));
     }
 
     public static RawEntry accessPolicy(PolicyState state) {
@@ -231,7 +227,7 @@ public final class MetadataCodec {
         private final Map<Long, RegionRecovery> recoveries = new HashMap<>();
         private RecoveryState recovery = RecoveryState.NONE; // without the pending recoveries
         private long tsoHighWaterMark;
-        private int clusterVersion = ClusterVersion.FIRST;
+        private int clusterVersion;
         private MemberList members = MemberList.EMPTY;
         private PolicyState policy = PolicyState.EMPTY;
 
@@ -291,7 +287,7 @@ public final class MetadataCodec {
             } else if (startsWith(key, STORE) && value.size() >= UuidBytes.LENGTH) {
                 StoreRecord store = readStore(value.unsafeArray());
                 stores.put(store.id(), store);
-            } else if (!key.equals(LEGACY_BOOTSTRAP)) {
+            } else {
                 throw malformed(key, null);
             }
         }

@@ -20,7 +20,6 @@ import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
 import io.flaredb.proto.auth.Token;
 import io.flaredb.proto.auth.User;
-import io.flaredb.rpc.version.ClusterFeature;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -77,7 +76,6 @@ public final class PolicyAdmin {
         Edit edit = editOf(request);
         requireCluster.accept(edit.clusterId());
         return metadata.changePolicy(state -> {
-            metadata.current().require(ClusterFeature.USERS_AND_ROLES);
             if (state.hasApplied(edit.requestId())) {
                 return state;
             }

@@ -446,7 +446,7 @@ final class RebuildPlan {
                             new PolicyState(
                                     policy.toBuilder().setRevision(revision).build(), List.of())));
         }
-        records.addAll(MetadataCodec.clusterVersion(checkpoint.getClusterVersion()));
+        records.add(MetadataCodec.clusterVersion(checkpoint.getClusterVersion()));
         if (checkpoint.getConfig().getReplicas()
                 != 0) { // Otherwise it is derived from the regions.
             records.add(

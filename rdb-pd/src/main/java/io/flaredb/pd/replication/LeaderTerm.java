@@ -41,7 +41,7 @@ public final class LeaderTerm {
         log.commit(List.of());
         MetadataStore metadata = new MetadataStore(log, MetadataCodec.load(engine));
         if (metadata.current().members().members().isEmpty()) {
-            // The metadata of a new or upgraded cluster was written without the log, from which
+            // The metadata of a new or rebuilt cluster was written without the log, from which
             // later members copy it. If this is interrupted, the next term repeats it.
             MetadataCodec.forEachPage(engine, log::commit);
             // A replica count that was derived from the regions must not change with them.

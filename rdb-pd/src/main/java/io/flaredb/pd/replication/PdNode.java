@@ -23,7 +23,6 @@ import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -106,8 +105,7 @@ public final class PdNode implements AutoCloseable {
     }
 
     /**
-     * Opens a data directory. A missing or empty directory stays uninitialized. The directory of an
-     * unreplicated PD from an earlier release becomes the only member of its cluster.
+     * Opens a data directory. A missing or empty directory stays uninitialized.
      *
      * @param onFatal called when the disk fails or corruption is detected, from any thread and
      *     possibly more than once. It must shut the node down and must not block
@@ -127,7 +125,6 @@ public final class PdNode implements AutoCloseable {
                         "pd",
                         () -> node.machine.policyRevision());
             }
-            engine.identity().filter(stored -> stored.storeId() == 0).ifPresent(node::upgrade);
             return node;
         } catch (RuntimeException | Error e) {
             engine.close();
@@ -154,15 +151,6 @@ public final class PdNode implements AutoCloseable {
             node.close();
             throw e;
         }
-    }
-
-    /** Assigns a member ID. The first leader term then copies the metadata into the Raft log. */
-    private void upgrade(StoreIdentity old) {
-        engine.writeIdentity(
-                new StoreIdentity(old.role(), old.uuid(), old.clusterId(), FIRST_MEMBER_ID));
-        LOG.info(
-                "upgraded the data directory: it is now member {} of a replicated placement driver",
-                FIRST_MEMBER_ID);
     }
 
     /** Returns whether the data directory belongs to a cluster. */
@@ -195,9 +183,9 @@ public final class PdNode implements AutoCloseable {
                 FIRST_MEMBER_ID,
                 Stream.concat(
                                 records.stream(),
-                                MetadataCodec.clusterVersion(
-                                        ClusterVersion.supportedBy(options.version()))
-                                        .stream())
+                                Stream.of(
+                                        MetadataCodec.clusterVersion(
+                                                options.version().getMaxClusterVersion())))
                         .toList());
     }
 

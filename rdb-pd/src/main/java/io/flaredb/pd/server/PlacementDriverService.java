@@ -234,9 +234,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                 driver -> {
                     driver.requireCluster(request.getClusterId());
                     GetRegionResponse.Builder response =
-                            GetRegionResponse.newBuilder()
-                                    .setClusterId(driver.clusterId())
-                                    .setClusterVersion(driver.clusterVersion());
+                            GetRegionResponse.newBuilder().setClusterId(driver.clusterId());
                     driver.route(bound("key", request.getKey())).ifPresent(response::setRoute);
                     return response.build();
                 });

@@ -7,12 +7,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
-import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.meta.Peer;
@@ -22,11 +19,6 @@ import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
-import io.flaredb.storage.RawEntry;
-import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.engine.StorageEngine;
-import io.flaredb.storage.meta.ProcessRole;
-import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -237,50 +229,5 @@ class ClusterBootstrapTest {
         assertThatThrownBy(() -> requestBootstrap(9, 1))
                 .isInstanceOf(PlacementDriverException.NotFound.class)
                 .hasMessage("no store 9 is registered");
-    }
-
-    @Test
-    void ignoresLegacyBootstrapEntry() {
-        Path old = directory.resolve("old");
-        RegionRoute route =
-                RegionRoute.newBuilder()
-                        .setRegion(region(1, "", "", 1))
-                        .setLeader(region(1, "", "", 1).getPeers(0))
-                        .build();
-        try (StorageEngine engine = StorageEngine.open(old, StorageOptions.defaults())) {
-            engine.writeIdentity(
-                    new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, new UUID(9, 9), 77, 0));
-            put(engine, MetadataCodec.store(new StoreRecord(1, new UUID(1, 1), "127.0.0.1:1", 5)));
-            put(engine, MetadataCodec.nextStoreId(2));
-            put(engine, MetadataCodec.region(route));
-            engine.put(Bytes.utf8("bootstrap"), Bytes.wrap(legacyBootstrap(route.getRegion())));
-        }
-        try (PdNode upgraded = SingleMember.open(old, ServerEnvironment.DEFAULT)) {
-            PlacementDriver reopened = upgraded.leader();
-            assertThat(reopened.isBootstrapped()).isTrue();
-            assertThat(reopened.bootstrap(bootstrap(77, 1, 1)).getRegionsList())
-                    .containsExactly(region(1, "", "", 1));
-            assertThat(reopened.allocatePeerId()).isEqualTo(2);
-            var added = reopened.registerStore(register(new UUID(2, 2), "127.0.0.1:2"));
-            assertThat(added.getStoreId()).isEqualTo(2);
-        }
-    }
-
-    private static void put(StorageEngine engine, RawEntry entry) {
-        engine.put(entry.key(), entry.value());
-    }
-
-    /** Encodes the legacy entry: cluster_id = 1, store_id = 2, repeated Region regions = 3. */
-    private static byte[] legacyBootstrap(Region region) {
-        ByteString tag =
-                ByteString.copyFrom(new byte[] {(3 << 3) | 2, (byte) region.getSerializedSize()});
-        return BootstrapRequest.newBuilder()
-                .setClusterId(77)
-                .setStoreId(1)
-                .build()
-                .toByteString()
-                .concat(tag)
-                .concat(region.toByteString())
-                .toByteArray();
     }
 }

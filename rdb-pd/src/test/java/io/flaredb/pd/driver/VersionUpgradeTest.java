@@ -9,7 +9,6 @@ import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.pd.RegisterStoreResponse;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.rpc.version.ClusterVersion;
 import java.nio.file.Path;
 import java.util.Map;
@@ -18,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class VersionUpgradeTest {
-    private static final NodeVersion OLD = NodeVersion.getDefaultInstance();
+    private static final NodeVersion OLD = NodeVersion.newBuilder().setMaxClusterVersion(1).build();
     private static final NodeVersion NEW = ClusterVersion.LOCAL;
 
     @TempDir Path directory;
@@ -43,15 +42,12 @@ class VersionUpgradeTest {
         }
         try (PdNode pd = open(NEW)) {
             assertThat(register(pd, 1, NEW).getClusterVersion()).isEqualTo(1);
-            assertThatThrownBy(() -> pd.state().require(ClusterFeature.USERS_AND_ROLES))
-                    .hasMessageContaining("cannot use users and roles at cluster version 1");
-
             register(pd, 1, OLD); // A rollback is still possible.
             assertThat(register(pd, 2, NEW).getClusterVersion()).isEqualTo(1);
             assertThat(register(pd, 1, NEW).getClusterVersion()).isEqualTo(ClusterVersion.LATEST);
         }
         try (PdNode pd = open(NEW)) {
-            pd.state().require(ClusterFeature.USERS_AND_ROLES);
+
             assertThat(pd.leader().checkpoint().getClusterVersion())
                     .isEqualTo(ClusterVersion.LATEST);
             assertThat(pd.leader().store(1).getVersion()).isEqualTo(NEW);
@@ -64,7 +60,7 @@ class VersionUpgradeTest {
     }
 
     @Test
-    void heartbeatSuppliesTheVersionThatAnOldLeaderHasNotStored() {
+    void heartbeatSuppliesTheVersionThatTheLeaderHasNotStored() {
         try (PdNode pd = open(OLD)) {
             register(pd, 1, OLD);
         }
@@ -96,7 +92,7 @@ class VersionUpgradeTest {
 
     @Test
     void memberRejectsMetadataOfALaterVersion() {
-        var later = MetadataCodec.clusterVersion(ClusterVersion.LATEST + 1).getFirst();
+        var later = MetadataCodec.clusterVersion(ClusterVersion.LATEST + 1);
 
         assertThatThrownBy(() -> new MetadataCodec.StateBuilder().add(later))
                 .hasMessageContaining("run a newer release");

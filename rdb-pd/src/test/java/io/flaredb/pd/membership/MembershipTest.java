@@ -296,7 +296,8 @@ class MembershipTest {
     @Test
     void clusterVersionRisesOnlyAfterTheLastMemberHasBeenUpgraded() {
         PdOptions upgraded = options;
-        PdOptions old = options.withVersion(NodeVersion.getDefaultInstance());
+        PdOptions old =
+                options.withVersion(NodeVersion.newBuilder().setMaxClusterVersion(1).build());
         options = old;
         MemberProcess first = create("a", 0);
         MemberProcess second = added("b", first);
@@ -312,15 +313,14 @@ class MembershipTest {
         MemberChanger changer = new MemberChanger(third.node, third.node.leaderTerm());
 
         assertThat(list())
-                .extracting(status -> ClusterVersion.supportedBy(status.getVersion()))
-                .containsExactly(
-                        ClusterVersion.LATEST, ClusterVersion.FIRST, ClusterVersion.LATEST);
+                .extracting(status -> status.getVersion().getMaxClusterVersion())
+                .containsExactly(ClusterVersion.LATEST, 1, ClusterVersion.LATEST);
         changer.raiseClusterVersion();
         second.close();
         changer.raiseClusterVersion();
         assertThat(third.node.state().clusterVersion())
                 .as("an old or unreachable member prevents the upgrade")
-                .isEqualTo(ClusterVersion.FIRST);
+                .isEqualTo(1);
 
         MemberProcess restarted = start("b", secondPort, third);
         eventually().until(() -> restarted.node.state().clusterVersion() == ClusterVersion.LATEST);

@@ -1,17 +1,14 @@
 package io.flaredb.pd.policy;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.Message;
 import io.flaredb.pd.PdOptions;
-import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.testing.ThreeMembers;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.CreateRoleRequest;
 import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.DeleteUserRequest;
-import io.flaredb.proto.meta.NodeVersion;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -50,24 +47,6 @@ class PolicyReplicationTest {
 
             assertThat(policy.getUsersList()).isEmpty();
             assertThat(policy.getRolesCount()).isEqualTo(3);
-        }
-    }
-
-    @Test
-    void rejectsAChangeBeforeTheClusterVersionSupportsIt() {
-        try (PdNode node =
-                PdNode.openInProcess(
-                        directory,
-                        PdOptions.defaults().withVersion(NodeVersion.getDefaultInstance()),
-                        _ -> {})) {
-            assertThatThrownBy(() ->
-                            node.leader()
-                                    .policyAdmin()
-                                    .change(
-                                            CreateUserRequest.newBuilder()
-                                                    .setUser("alice")
-                                                    .build()))
-                    .hasMessageContaining("cannot use users and roles at cluster version 1");
         }
     }
 

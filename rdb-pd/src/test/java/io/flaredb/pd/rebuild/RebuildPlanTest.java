@@ -45,7 +45,8 @@ class RebuildPlanTest {
 
     @Test
     void keepsTheHighestClusterVersionThatAStoreHasLearned() {
-        StoreReport behind = report(1, checkpoint(9, 1, 2, 3), ALL);
+        StoreReport behind =
+                report(1, checkpoint(9, 1, 2, 3).toBuilder().setClusterVersion(1).build(), ALL);
         StoreReport upgraded = report(2, THREE_STORES.toBuilder().setClusterVersion(2).build());
 
         assertThat(state(plan(Set.of(3L), behind, upgraded)).clusterVersion()).isEqualTo(2);

@@ -13,20 +13,13 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
-import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.testing.ThreeMembers;
-import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.PdMember;
-import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.StorageBatch;
-import io.flaredb.storage.engine.StorageEngine;
-import io.flaredb.storage.meta.ProcessRole;
-import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
@@ -206,35 +199,6 @@ class PdReplicationTest {
             assertThat(pd.node(3).state().stores()).containsOnlyKeys(2L);
             eventually().until(() -> timestamp(pd, pd.awaitLeader()) > 0);
             assertThat(pd.node(3).leaderTerm().metadata().load()).isGreaterThan(latest);
-        }
-    }
-
-    @Test
-    void upgradedDirectoryKeepsItsMetadataAndReplicatesIt() {
-        long mark = TimestampLayout.firstOf(System.currentTimeMillis() + 3_600_000);
-        try (StorageEngine old =
-                        StorageEngine.open(ThreeMembers.dataDir(directory, 1), PdNode.STORAGE);
-                StorageBatch batch = old.newBatch(RegionId.STORE)) {
-            batch.putAll(
-                    List.of(
-                            MetadataCodec.tsoHighWaterMark(mark),
-                            MetadataCodec.nextPeerId(70),
-                            MetadataCodec.nextStoreId(3),
-                            MetadataCodec.removedStore(1),
-                            MetadataCodec.store(new StoreRecord(2, new UUID(2, 2), "h:2", 5))));
-            batch.commit();
-            old.writeIdentity(
-                    new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), 42, 0));
-        }
-
-        try (ThreeMembers pd = ThreeMembers.start(directory, NO_ELECTIONS)) {
-            pd.transferLeadershipTo(3);
-
-            assertThat(pd.node(3).clusterId()).isEqualTo(42);
-            assertThat(pd.node(3).state().stores()).containsOnlyKeys(2L);
-            assertThat(pd.node(3).state().nextStoreId()).isEqualTo(3);
-            assertThat(pd.node(3).leader().allocatePeerId()).isEqualTo(70);
-            assertThat(timestamp(pd, 3)).isGreaterThanOrEqualTo(mark);
         }
     }
 

@@ -3,7 +3,6 @@ package io.flaredb.rpc.version;
 import io.flaredb.proto.meta.NodeVersion;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
-import java.util.Arrays;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntSupplier;
@@ -14,15 +13,8 @@ import org.jspecify.annotations.Nullable;
  * version when every node supports a higher one, and never lowers it. Thread-safe.
  */
 public final class ClusterVersion {
-    /** The version of the releases that did not report one. */
-    public static final int FIRST = 1;
-
-    /** The highest version that this release supports. */
-    public static final int LATEST =
-            Arrays.stream(ClusterFeature.values())
-                    .mapToInt(ClusterFeature::since)
-                    .max()
-                    .orElse(FIRST);
+    /** The only version that this release supports. Lower numbers belong to unreleased builds. */
+    public static final int LATEST = 4;
 
     /** The version of this process. Its software is empty unless it runs from the packaged jars. */
     public static final NodeVersion LOCAL =
@@ -34,22 +26,17 @@ public final class ClusterVersion {
                     .setMaxClusterVersion(LATEST)
                     .build();
 
-    private final AtomicInteger version = new AtomicInteger(FIRST);
-
-    /** Returns the highest cluster version that a node supports. */
-    public static int supportedBy(NodeVersion node) {
-        return Math.max(FIRST, node.getMaxClusterVersion());
-    }
+    private final AtomicInteger version = new AtomicInteger();
 
     /**
      * Returns why a node cannot join a cluster, as the rest of a sentence about the node, or null
      * if it can.
      */
     public static @Nullable String findProblem(NodeVersion node, int clusterVersion) {
-        return supportedBy(node) >= clusterVersion
+        return node.getMaxClusterVersion() >= clusterVersion
                 ? null
                 : "supports only cluster version %d, but the cluster version is %d and cannot be lowered; run a newer release"
-                        .formatted(supportedBy(node), clusterVersion);
+                        .formatted(node.getMaxClusterVersion(), clusterVersion);
     }
 
     /** Registers the gauge of the version that a component, "store" or "pd", knows. */
@@ -63,10 +50,6 @@ public final class ClusterVersion {
 
     public int get() {
         return version.get();
-    }
-
-    public boolean isEnabled(ClusterFeature feature) {
-        return feature.isEnabledAt(version.get());
     }
 
     /** Raises the version. A lower value has no effect. */

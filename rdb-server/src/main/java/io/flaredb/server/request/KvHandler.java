@@ -6,7 +6,6 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
@@ -38,7 +37,7 @@ public final class KvHandler {
     private final ReadHandler reads;
     private final ReadHandler quorumReads;
     private final WriteHandler writes;
-    private final SessionOwners owners;
+    private final SessionOwners owners = new SessionOwners();
     private final ReservationHandler reservations;
     private final KvAuthorizer authorizer;
     private final SlowRequestLog slowLog;
@@ -59,11 +58,9 @@ public final class KvHandler {
             Consistency readConsistency,
             WriteAdmission writeAdmission,
             ServerEnvironment environment,
-            ClusterVersion clusterVersion,
             LeaseMonitor leases,
             Consumer<Throwable> onCorruption) {
-        this.operations =
-                new KvOperations(engine, clusterVersion, readPool.limits().maxResponseBytes());
+        this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
         this.quorumReads = new ReadHandler(router, readPool, Consistency.READ_INDEX, onCorruption);
         this.reservations =
@@ -72,7 +69,6 @@ public final class KvHandler {
                         router,
                         writeAdmission,
                         reads);
-        this.owners = new SessionOwners(clusterVersion);
         this.writes =
                 new WriteHandler(
                         router,

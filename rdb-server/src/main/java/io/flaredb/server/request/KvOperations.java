@@ -39,8 +39,6 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
-import io.flaredb.rpc.version.ClusterFeature;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
@@ -48,10 +46,8 @@ import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
-import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
-import io.grpc.Status;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -72,7 +68,6 @@ final class KvOperations {
 
     private final Map<KvMethod<?, ?>, BiFunction<?, CallerIdentity, ?>> entries = new HashMap<>();
     private final StorageEngine engine;
-    private final ClusterVersion clusterVersion;
     private final int maxResponseBytes;
 
     /**
@@ -81,8 +76,7 @@ final class KvOperations {
      * @param maxResponseBytes the size of keys and values at which a scan or batch get ends its
      *     page
      */
-    KvOperations(StorageEngine engine, ClusterVersion clusterVersion, int maxResponseBytes) {
-        this.clusterVersion = clusterVersion;
+    KvOperations(StorageEngine engine, int maxResponseBytes) {
         this.engine = engine;
         this.maxResponseBytes = maxResponseBytes;
         register(KvMethod.RAW_PUT, KvOperations::rawPut);
@@ -118,20 +112,11 @@ final class KvOperations {
         entries.put(method, (Q request, CallerIdentity _) -> entry.apply(request));
     }
 
-    /**
-     * Adds an entry that needs a cluster feature and depends on the caller. Call it before {@link
-     * #prepare}.
-     */
+    /** Adds an entry that depends on the caller. Call it before {@link #prepare}. */
     <Q, R> void register(
-            KvMethod<Q, R> method,
-            ClusterFeature feature,
-            BiFunction<Q, CallerIdentity, KvOperation<R>> entry) {
-        entries.put(
-                method,
-                (Q request, CallerIdentity caller) -> {
-                    require(feature);
-                    return entry.apply(request, caller);
-                });
+            KvMethod<Q, R> method, BiFunction<Q, CallerIdentity, KvOperation<R>> entry) {
+
+        entries.put(method, entry);
     }
 
     /**
@@ -146,22 +131,6 @@ final class KvOperations {
             throw new IllegalStateException("no operation is registered for " + method);
         }
         return entry.apply(request, caller);
-    }
-
-    /** Rejects a request that would log a command that some replica may be unable to decode. */
-    private void require(ClusterFeature feature) {
-        int version = clusterVersion.get();
-        if (!feature.isEnabledAt(version)) {
-            throw new RequestDeniedException(
-                    Status.FAILED_PRECONDITION.withDescription(feature.disabledMessage(version)));
-        }
-    }
-
-    private ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
-        if (present) {
-            require(ClusterFeature.EXPIRY_AND_WATCH);
-        }
-        return KvRequestValidator.expiry(present, expiry);
     }
 
     private static KvOperation<RawPutResponse> rawPut(RawPutRequest request) {
@@ -248,7 +217,7 @@ final class KvOperations {
                         key,
                         request.getExpectedVersion(),
                         value,
-                        expiry(request.hasExpiry(), request.getExpiry())),
+                        KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 request.getUpdateId(),
                 (result, context) ->
@@ -278,7 +247,7 @@ final class KvOperations {
                 new Command.CasPut(
                         key,
                         KvRequestValidator.value(request.getValue()),
-                        expiry(request.hasExpiry(), request.getExpiry())),
+                        KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 (result, _) -> ResponseMapper.casPut(result));
     }
@@ -289,7 +258,9 @@ final class KvOperations {
                 KeyAccess.READ_WRITE,
                 KeyScope.of(key),
                 new Command.CasIncrement(
-                        key, request.getDelta(), expiry(request.hasExpiry(), request.getExpiry())),
+                        key,
+                        request.getDelta(),
+                        KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 (result, _) -> ResponseMapper.casIncrement(result));
     }
@@ -351,10 +322,6 @@ final class KvOperations {
 
     private KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
         List<CasStep> operations = KvRequestValidator.casOperations(request.getOperationsList());
-        if (request.getOperationsList().stream()
-                .anyMatch(operation -> operation.hasExpiry() || operation.hasPut())) {
-            require(ClusterFeature.EXPIRY_AND_WATCH);
-        }
         return new Write<>(
                 KeyAccess.READ_WRITE,
                 new KeyScope.Keys(operations.stream().map(CasStep::key).toList()),

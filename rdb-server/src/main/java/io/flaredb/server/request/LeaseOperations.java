@@ -29,7 +29,6 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
@@ -64,14 +63,14 @@ final class LeaseOperations {
     }
 
     void addTo(KvOperations table) {
-        ClusterFeature feature = ClusterFeature.EXPIRY_AND_WATCH;
-        table.register(KvMethod.LEASE_GRANT, feature, LeaseOperations::grant);
-        table.register(KvMethod.LEASE_KEEP_ALIVE, feature, this::keepAlive);
-        table.register(KvMethod.LEASE_REVOKE, feature, this::revoke);
-        table.register(KvMethod.LEASE_GET, feature, this::get);
-        table.register(KvMethod.LEASE_LIST, feature, this::list);
-        table.register(KvMethod.LEASE_KEYS, feature, this::keys);
-        table.register(KvMethod.LEASE_RELEASE, feature, (request, _) -> release(request));
+
+        table.register(KvMethod.LEASE_GRANT, LeaseOperations::grant);
+        table.register(KvMethod.LEASE_KEEP_ALIVE, this::keepAlive);
+        table.register(KvMethod.LEASE_REVOKE, this::revoke);
+        table.register(KvMethod.LEASE_GET, this::get);
+        table.register(KvMethod.LEASE_LIST, this::list);
+        table.register(KvMethod.LEASE_KEYS, this::keys);
+        table.register(KvMethod.LEASE_RELEASE, (request, _) -> release(request));
     }
 
     private static KvOperation<LeaseGrantResponse> grant(

@@ -2,9 +2,7 @@ package io.flaredb.server.request;
 
 import io.grpc.Status;
 
-/**
- * Reports that access control or the cluster version has rejected a request, which had no effect.
- */
+/** Reports that access control has rejected a request, which had no effect. */
 final class RequestDeniedException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 

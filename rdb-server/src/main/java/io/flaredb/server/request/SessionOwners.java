@@ -3,8 +3,6 @@ package io.flaredb.server.request;
 import com.google.common.hash.Hashing;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.version.ClusterFeature;
-import io.flaredb.rpc.version.ClusterVersion;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -16,29 +14,14 @@ import java.util.concurrent.ConcurrentHashMap;
 final class SessionOwners {
     private static final int MAX_CACHED_NAMES = 4_096;
 
-    private final ClusterVersion version;
     private final Map<String, Long> byName = new ConcurrentHashMap<>();
-
-    SessionOwners(ClusterVersion version) {
-        this.version = version;
-    }
 
     /** Returns the owner for an authorized caller, or {@link ClientRequestId#NO_OWNER}. */
     long of(CallerIdentity caller) {
-        boolean hasOwner =
-                switch (caller.kind()) {
-                    case ANONYMOUS, EMBEDDED -> false;
-                    case NODE -> isEnabled();
-                    // Any other user has a role. Roles and owners need the same cluster version,
-                    // and the
-                    // role may reach this store before the version does.
-                    case USER -> isEnabled() || !caller.name().equals(CallerIdentity.ROOT);
-                };
-        return hasOwner ? cached(caller.name()) : ClientRequestId.NO_OWNER;
-    }
-
-    private boolean isEnabled() {
-        return version.isEnabled(ClusterFeature.SESSION_OWNERS);
+        return switch (caller.kind()) {
+            case ANONYMOUS, EMBEDDED -> ClientRequestId.NO_OWNER;
+            case NODE, USER -> cached(caller.name());
+        };
     }
 
     private long cached(String name) {

@@ -11,8 +11,6 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.rpc.version.ClusterFeature;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -41,7 +39,6 @@ public final class WatchHandler implements AutoCloseable {
             };
 
     private final RegionRouter router;
-    private final ClusterVersion clusterVersion;
     private final WatchAdmission admission;
     private final WatchDispatcher dispatcher;
     private final MetricGroup metrics;
@@ -62,10 +59,8 @@ public final class WatchHandler implements AutoCloseable {
             ReadPool readPool,
             WatchLimits limits,
             ServerEnvironment environment,
-            ClusterVersion clusterVersion,
             Consumer<Throwable> onCorruption) {
         this.router = router;
-        this.clusterVersion = clusterVersion;
         this.admission = new WatchAdmission(environment.accessControl(), limits);
         this.metrics = environment.newMetricGroup();
         this.dispatcher =
@@ -98,7 +93,6 @@ public final class WatchHandler implements AutoCloseable {
             RegionPeer peer = router.leader(request.getContext());
             peer.checkContains(subscription.range().startInclusive());
             peer.checkContainsEnd(subscription.range().endExclusive());
-            checkFeature(peer);
             return start(subscription, peer, sink);
         } catch (RuntimeException e) {
             WatchMessages.end(sink, e);
@@ -131,17 +125,6 @@ public final class WatchHandler implements AutoCloseable {
                         .thenCompose(this::markWatched)
                         .thenCompose(_ -> peer.readIndex(Consistency.READ_INDEX));
         return dispatcher.open(subscription, peer, readable, sink);
-    }
-
-    /** A watched region proves that the cluster has the feature, also to a store that lags. */
-    private void checkFeature(RegionPeer peer) {
-        int version = clusterVersion.get();
-        if (!peer.history().isRecording()
-                && !ClusterFeature.EXPIRY_AND_WATCH.isEnabledAt(version)) {
-            throw new WatchRejectedException(
-                    RequestFailure.Code.FAILED_PRECONDITION,
-                    ClusterFeature.EXPIRY_AND_WATCH.disabledMessage(version));
-        }
     }
 
     /** Makes the region's replicas record their changes. Concurrent watches share one entry. */

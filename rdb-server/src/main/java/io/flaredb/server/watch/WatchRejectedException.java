@@ -2,7 +2,7 @@ package io.flaredb.server.watch;
 
 import io.flaredb.server.request.RequestFailure;
 
-/** Reports that a permission, a limit or the cluster version does not allow a watch. */
+/** Reports that a permission or a limit does not allow a watch. */
 final class WatchRejectedException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 

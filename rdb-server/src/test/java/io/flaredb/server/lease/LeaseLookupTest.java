@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import java.nio.file.Path;
@@ -24,7 +23,6 @@ class LeaseLookupTest {
             stores.startWithLeaseReads(2);
             long leaderId = stores.awaitStableLeader().self().getStoreId();
             StoreNode leader = stores.node(leaderId);
-            leader.clusterVersion().raiseTo(ClusterVersion.LATEST);
             assertThat(leader.leaseLookup().findEnded(UNKNOWN).join()).containsAll(UNKNOWN);
 
             stores.stop(3 - leaderId);

@@ -25,7 +25,6 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -119,7 +118,6 @@ class LeaseMonitorTest {
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20)),
                         _ -> {});
         node.join(pd, "127.0.0.1:1");
-        node.clusterVersion().raiseTo(ClusterVersion.LATEST);
         node.leaseLookup().reachClusterWith(leases);
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();

@@ -37,7 +37,6 @@ import io.flaredb.proto.kv.Reservation;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.VersionedEntry;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -377,54 +376,7 @@ class KvOperationsTest {
     }
 
     @Test
-    void rejectsExpiryAndBatchPutBelowClusterVersion3() {
-        ByteString key = copyFromUtf8("c");
-        List<ThrowingCallable> writes =
-                List.of(
-                        () ->
-                                call(
-                                        KvMethod.CAS_PUT,
-                                        casPutRequest("c", "v").setExpiry(ttl(HOUR_MS)).build()),
-                        () ->
-                                call(
-                                        KvMethod.CAS_PUT,
-                                        casPutRequest("c", "v").setExpiry(NO_EXPIRY).build()),
-                        () ->
-                                call(
-                                        KvMethod.CAS_INCREMENT,
-                                        CasIncrementRequest.newBuilder()
-                                                .setContext(context)
-                                                .setKey(key)
-                                                .setExpiry(ttl(HOUR_MS))
-                                                .build()),
-                        () ->
-                                call(
-                                        KvMethod.COMPARE_AND_SWAP,
-                                        CompareAndSwapRequest.newBuilder()
-                                                .setContext(context)
-                                                .setKey(key)
-                                                .setExpectedVersion(1)
-                                                .setExpiry(ttl(HOUR_MS))
-                                                .build()),
-                        () -> casBatch(operation("c").setPut(key)),
-                        () ->
-                                casBatch(
-                                        operation("c")
-                                                .setSwap(key)
-                                                .setExpectedVersion(1)
-                                                .setExpiry(ttl(HOUR_MS))));
-        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since() - 1);
-
-        for (ThrowingCallable write : writes) {
-            assertThatThrownBy(write)
-                    .hasMessageContainingAll("FAILED_PRECONDITION", "at cluster version 2");
-        }
-        assertThat(casBatchGet("c").getEntriesList()).containsExactly(entry("c", 1, "c"));
-    }
-
-    @Test
     void everyWriteSetsATtlAndEveryReadReportsIt() {
-        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
         ByteString value = copyFromUtf8("v");
         call(KvMethod.CAS_PUT, casPutRequest("b", "v").setExpiry(ttl(HOUR_MS)).build());
         call(
@@ -465,7 +417,6 @@ class KvOperationsTest {
 
     @Test
     void rejectsInvalidExpiryAndChangesNothing() {
-        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
         ByteString value = copyFromUtf8("v");
         Map.of(
                         ttl(0),

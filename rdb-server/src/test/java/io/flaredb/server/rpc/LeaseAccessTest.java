@@ -24,7 +24,6 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -110,7 +109,6 @@ class LeaseAccessTest {
     }
 
     private ByteString grantToAlice() {
-        node.clusterVersion().raiseTo(ClusterVersion.LATEST);
         return call("alice", KvMethod.LEASE_GRANT, grantRequest().build()).getLeaseId();
     }
 
@@ -191,7 +189,6 @@ class LeaseAccessTest {
 
     @Test
     void listingExaminesABoundedNumberOfLeasesPerRequest() {
-        node.clusterVersion().raiseTo(ClusterVersion.LATEST);
         var grant =
                 grantRequest()
                         .clearRequestId()
@@ -264,10 +261,7 @@ class LeaseAccessTest {
     }
 
     @Test
-    void rejectsALowClusterVersionAndInvalidInput() {
-        assertThatThrownBy(() -> call("alice", KvMethod.LEASE_GRANT, grantRequest().build()))
-                .hasMessageContaining("FAILED_PRECONDITION");
-        node.clusterVersion().raiseTo(ClusterVersion.LATEST);
+    void rejectsInvalidInput() {
 
         for (var request :
                 List.of(

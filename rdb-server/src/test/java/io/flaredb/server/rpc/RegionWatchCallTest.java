@@ -11,7 +11,6 @@ import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.watch.WatchLimits;
@@ -52,7 +51,6 @@ class RegionWatchCallTest {
                         .withWatchLimits(limits)
                         .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
         store = new GrpcStoreFixture(dir, options, ReadLimits.DEFAULT, _ -> {});
-        store.node().clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
     }
 
     @AfterEach

@@ -9,7 +9,6 @@ import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.request.RequestContext;
@@ -53,7 +52,6 @@ class WriteBacklogTest {
     @BeforeEach
     void start() {
         store = new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, _ -> {});
-        store.node().clusterVersion().raiseTo(ClusterVersion.LATEST);
     }
 
     @AfterEach

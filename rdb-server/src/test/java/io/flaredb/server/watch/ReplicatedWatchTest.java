@@ -16,7 +16,6 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.RegionEvent;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RaftGroups;
@@ -35,7 +34,6 @@ class ReplicatedWatchTest {
         try (TestStores stores = new TestStores(dir, 1)) {
             StoreNode first = stores.start(1);
             StoreNode second = stores.start(2);
-            first.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
             stores.leader();
             RecordingWatch live = watch(first, range(first, "", "")).buffering();
             WatchPosition beforeSnapshot = live.established();
@@ -78,7 +76,6 @@ class ReplicatedWatchTest {
     void positionAfterEntriesWithoutEffectIsValid(@TempDir Path dir) {
         try (TestStores stores = new TestStores(dir, 1)) {
             StoreNode node = stores.start(1);
-            node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
             stores.leader();
             WatchPosition before = watch(node, range(node, "", "")).buffering().established();
             region(node).propose(new RaftCommand.ComputeHash(1)).join();

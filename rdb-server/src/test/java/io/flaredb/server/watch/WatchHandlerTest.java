@@ -25,7 +25,6 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -69,7 +68,6 @@ class WatchHandlerTest {
 
     private void start(WatchLimits limits) {
         startWithoutFeature(limits);
-        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
     }
 
     private void startWithoutFeature(WatchLimits limits) {

@@ -1,11 +1,9 @@
 package io.flaredb.storage.datadir;
 
-import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.StorageOptions;
 import java.nio.file.Files;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,14 +57,9 @@ public final class DiskSpaceMonitor {
 
     public DiskSpaceMonitor(DataDirectory directory, StorageOptions options) {
         this.directory = directory;
-        // Each column family may have to flush a full memtable while a WAL of the same size exists.
-        // The Raft log counts as one more, because it is compacted only up to the flushed index.
-        // The column families that are created on demand have no WAL and fit in the margin.
-        long families =
-                Stream.of(ColumnFamily.values())
-                        .filter(family -> !family.isCreatedOnDemand())
-                        .count();
-        long forFlushes = 2 * (families + 1) * options.writeBufferBytes();
+        // Four column families and the Raft log may each have to flush a full memtable while a WAL
+        // of the same size exists. Expiries, leases and history have no WAL and fit in the margin.
+        long forFlushes = 2 * (4 + 1) * options.writeBufferBytes();
         this.reserveBytes =
                 Math.min(
                         Math.max(forFlushes, MIN_RESERVE_BYTES),

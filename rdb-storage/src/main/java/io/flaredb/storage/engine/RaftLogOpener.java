@@ -30,7 +30,7 @@ final class RaftLogOpener {
     private RaftLogOpener() {}
 
     /**
-     * Returns the open log. The directory of an unreplicated placement driver receives one.
+     * Returns the open log.
      *
      * @param expected the role of this process, or null to accept the directory of any role
      * @throws DataDirectoryUnusableException if the directory belongs to a different role or uses a
@@ -42,7 +42,7 @@ final class RaftLogOpener {
             StorageOptions options,
             RocksHandle data,
             @Nullable ProcessRole expected) {
-        ProcessRole role = checkRole(directory, data, expected);
+        checkRole(directory, data, expected);
         byte[] recorded = get(data, StateKey.RAFT_LOG_ENGINE);
         RaftLogEngine requested = options.raftLogEngine();
         RaftLogEngine engine = recorded == null ? null : StateValue.toRaftLogEngine(recorded);
@@ -58,24 +58,17 @@ final class RaftLogOpener {
                             .formatted(directory.path(), engine, requested),
                     null);
         }
-        if (role == ProcessRole.PLACEMENT_DRIVER) {
-            data.<@Nullable Void>use(store -> {
-                StoreFormat.upgradePlacementDriver(directory.path(), store);
-                return null;
-            });
-        }
         return switch (engine) {
             case ROCKSDB -> RocksLogStore.open(directory, options);
             case SEGMENTS -> SegmentedLog.open(directory.path(), SegmentedLog.SEGMENT_BYTES);
         };
     }
 
-    /** Returns the stored role if there is one, and otherwise the expected role. */
-    private static @Nullable ProcessRole checkRole(
+    private static void checkRole(
             DataDirectory directory, RocksHandle data, @Nullable ProcessRole expected) {
         byte[] identity = get(data, StateKey.IDENTITY);
         if (identity == null) {
-            return expected;
+            return;
         }
         ProcessRole stored = StateValue.toIdentity(identity).role();
         if (expected != null && stored != expected) {
@@ -85,7 +78,6 @@ final class RaftLogOpener {
                                     directory.path(), stored.description(), expected.description()),
                     null);
         }
-        return stored;
     }
 
     private static byte @Nullable [] get(RocksHandle data, StateKey key) {

@@ -339,9 +339,6 @@ public final class ReplicaStorage {
                         ? exported
                         : exported.withAppliedIndex(minAppliedIndex);
         FailPoint.INSTALL_FETCHED.reached();
-        if (files.hasExpiryOrWatchState()) {
-            engine.upgradeForExpiry();
-        }
         saveInstallState(region, INSTALLING);
         FailPoint.INSTALL_MARKED.reached();
         clear(region, range);

@@ -10,6 +10,7 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
 import java.util.List;
@@ -40,6 +41,12 @@ public final class RocksHandle implements AutoCloseable {
         this.options = options;
         this.cache = newRowCache(directory.path(), options.rowCacheBytes());
         try {
+            if (RocksDirectory.hasDatabase(directory.path())) {
+                // Opening for writing would rewrite the files of a directory that is then rejected.
+                try (RocksStore existing = RocksStore.openReadOnly(directory, options, cache)) {
+                    StoreFormat.check(directory.path(), existing);
+                }
+            }
             this.database = openWritable();
         } catch (RuntimeException | Error e) {
             cache.close();

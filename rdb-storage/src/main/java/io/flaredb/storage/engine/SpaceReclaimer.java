@@ -106,9 +106,6 @@ public final class SpaceReclaimer implements AutoCloseable {
     private boolean run(ColumnFamily family, Work work) {
         guard.checkNotSuspended();
         return rocks.use(store -> {
-            if (!store.hasFamily(family)) {
-                return false;
-            }
             if (store != compacted) {
                 compactors.clear();
                 compacted = store;

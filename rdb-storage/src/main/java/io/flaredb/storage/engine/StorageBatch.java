@@ -315,9 +315,6 @@ public final class StorageBatch implements AutoCloseable {
                                 ColumnFamily.LEASES,
                                 id,
                                 stored == null ? null : stored.unsafeArray())));
-        if (needsExpiryFormat(state)) {
-            engine.upgradeForExpiry();
-        }
         RegionMetadata.addChanges(writes, region, committedState, state);
         if (!writes.isEmpty()) {
             FailPoint.APPLYING.reached();
@@ -331,15 +328,6 @@ public final class StorageBatch implements AutoCloseable {
     public void close() {
         finished = true;
         engine.release(this);
-    }
-
-    private boolean needsExpiryFormat(ApplyState state) {
-        for (ExpiryUpdate update : cas.expiryUpdates()) {
-            if (update instanceof ExpiryUpdate.KeyChanged) {
-                return true;
-            }
-        }
-        return !leases.isEmpty() || !state.variables().values().isEmpty();
     }
 
     private void checkOpen() {

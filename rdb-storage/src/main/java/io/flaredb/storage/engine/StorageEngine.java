@@ -73,7 +73,6 @@ public final class StorageEngine implements AutoCloseable {
     private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
     private final ReplicaStorage replicas;
-    private volatile boolean upgradedForExpiry;
     private final ReentrantLock writer = new ReentrantLock();
     private @Nullable StorageBatch openBatch; // guarded by writer
 
@@ -459,17 +458,6 @@ public final class StorageEngine implements AutoCloseable {
             directory.close();
         } finally {
             writer.unlock();
-        }
-    }
-
-    /**
-     * Upgrades the data directory, once. Call it before storing an expiry, a lease or a region
-     * variable.
-     */
-    void upgradeForExpiry() {
-        if (!upgradedForExpiry) {
-            change(StoreFormat::upgradeForExpiry);
-            upgradedForExpiry = true;
         }
     }
 

@@ -5,9 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageException;
-import java.util.Objects;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksIterator;
 import org.rocksdb.Slice;
@@ -27,7 +25,7 @@ public final class RangeCursor implements AutoCloseable {
     private final Slice start;
     private final Slice end;
     private final ReadOptions options;
-    private final @Nullable RocksIterator iterator; // null if the column family does not exist yet
+    private final RocksIterator iterator;
     private boolean started;
 
     /**
@@ -43,8 +41,7 @@ public final class RangeCursor implements AutoCloseable {
             boolean reverse) {
         this.store = store;
         this.reverse = reverse;
-        boolean absent = family.isCreatedOnDemand() && !store.hasFamily(family);
-        this.empty = absent || range.isEmpty();
+        this.empty = range.isEmpty();
         this.start = new Slice(range.startInclusive().unsafeArray());
         this.end = new Slice(range.endExclusive().unsafeArray());
         this.options = new ReadOptions(base);
@@ -56,7 +53,7 @@ public final class RangeCursor implements AutoCloseable {
             }
         }
         try {
-            this.iterator = absent ? null : store.iterator(family, options);
+            this.iterator = store.iterator(family, options);
         } catch (RuntimeException | Error e) {
             options.close();
             start.close();
@@ -75,7 +72,6 @@ public final class RangeCursor implements AutoCloseable {
         if (empty) {
             return false;
         }
-        RocksIterator iterator = iterator();
         if (started) {
             if (reverse) {
                 iterator.prev();
@@ -95,21 +91,17 @@ public final class RangeCursor implements AutoCloseable {
         return false;
     }
 
-    private RocksIterator iterator() {
-        return Objects.requireNonNull(iterator);
-    }
-
     public byte[] key() {
-        return iterator().key();
+        return iterator.key();
     }
 
     public byte[] value() {
-        return iterator().value();
+        return iterator.value();
     }
 
     /** Returns the length of the current value without copying it. */
     public int valueSize() {
-        return iterator().value(NO_BYTES);
+        return iterator.value(NO_BYTES);
     }
 
     /** Returns the first {@code length} bytes of the current value, which must be that long. */
@@ -118,7 +110,7 @@ public final class RangeCursor implements AutoCloseable {
             return NO_BYTES;
         }
         byte[] prefix = new byte[length];
-        iterator().value(prefix);
+        iterator.value(prefix);
         return prefix;
     }
 
@@ -131,9 +123,7 @@ public final class RangeCursor implements AutoCloseable {
 
     @Override
     public void close() {
-        if (iterator != null) {
-            iterator.close();
-        }
+        iterator.close();
         options.close();
         start.close();
         end.close();

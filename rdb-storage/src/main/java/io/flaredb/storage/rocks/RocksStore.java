@@ -72,12 +72,6 @@ public final class RocksStore implements AutoCloseable {
     private final WriteBuffer buffered;
     private final Map<ColumnFamily, ColumnFamilyHandle> handles = new ConcurrentHashMap<>();
 
-    /**
-     * Excludes the creation of a column family during a flush, which would omit it and so not be
-     * atomic.
-     */
-    private final Object familyLock = new Object();
-
     /** The range tombstones that {@link FamilyCompactor} has not seen. Guarded by itself. */
     private final Map<ColumnFamily, List<KeyRange>> deletedRanges =
             new EnumMap<>(ColumnFamily.class);
@@ -207,22 +201,12 @@ public final class RocksStore implements AutoCloseable {
         return missing;
     }
 
-    /** Returns false for a column family that is created on demand and does not exist yet. */
-    public boolean hasFamily(ColumnFamily family) {
-        return handles.containsKey(family);
-    }
-
-    /** Creates a column family unless it exists, durably on return. */
+    /** Creates a missing column family, durably on return. Call it before any write. */
     public void createFamily(ColumnFamily family) throws RocksDBException {
-        synchronized (familyLock) {
-            if (!hasFamily(family)) {
-                handles.put(
-                        family,
-                        rocks.createColumnFamily(
-                                new ColumnFamilyDescriptor(
-                                        family.nameBytes(), rocksOptions.family())));
-            }
-        }
+        handles.put(
+                family,
+                rocks.createColumnFamily(
+                        new ColumnFamilyDescriptor(family.nameBytes(), rocksOptions.family())));
     }
 
     public ColumnFamilyHandle handle(ColumnFamily family) {
@@ -274,9 +258,7 @@ public final class RocksStore implements AutoCloseable {
      * buffer.
      */
     public byte @Nullable [] get(ColumnFamily family, ReadOptions options, byte[] key) {
-        if (family.isCreatedOnDemand() && !hasFamily(family)) {
-            return null;
-        }
+
         try {
             return rocks.get(handle(family), options, key);
         } catch (RocksDBException e) {
@@ -492,11 +474,9 @@ public final class RocksStore implements AutoCloseable {
 
     /** Drains the write buffer and flushes all column families atomically. */
     public void flush() throws RocksDBException {
-        synchronized (familyLock) {
-            buffered.drain();
-            stallRetry.retryAfterDiskFull(
-                    () -> rocks.flush(flushNow, List.copyOf(handles.values())));
-        }
+
+        buffered.drain();
+        stallRetry.retryAfterDiskFull(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
     }
 
     /**
@@ -536,9 +516,7 @@ public final class RocksStore implements AutoCloseable {
     }
 
     public long[] approximateSizesBytes(ColumnFamily family, List<Range> ranges) {
-        if (!hasFamily(family)) {
-            return new long[ranges.size()];
-        }
+
         drainBeforeRead();
         return rocks.getApproximateSizes(
                 handle(family),

@@ -53,10 +53,6 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
                 if (family == ColumnFamily.HISTORY) {
                     continue;
                 }
-                if (family.isCreatedOnDemand()
-                        && isEmpty(store, family, family.rangeOf(region, range), options)) {
-                    continue; // keeps the checksum comparable with that of older releases
-                }
                 hasher.add(family.nameBytes());
                 try (RangeCursor cursor =
                         new RangeCursor(
@@ -71,10 +67,7 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             ApplyState state = RegionMetadata.readApplyState(store, options, region);
             hasher.add(StateValue.ofU64(state.versionFloor()));
             hasher.add(StateValue.ofU64(state.highestVersion()));
-            if (state.versionBase()
-                    != 0) { // keeps the checksum comparable with that of older releases
-                hasher.add(StateValue.ofU64(state.versionBase()));
-            }
+            hasher.add(StateValue.ofU64(state.versionBase()));
             state.variables()
                     .byCode()
                     .forEach((code, value) -> {
@@ -87,13 +80,6 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
                     counts.getOrDefault(ColumnFamily.CAS, 0L));
         } finally {
             store.release(snapshot);
-        }
-    }
-
-    private static boolean isEmpty(
-            RocksStore store, ColumnFamily family, KeyRange range, ReadOptions options) {
-        try (RangeCursor cursor = new RangeCursor(store, family, range, options, false)) {
-            return !cursor.next();
         }
     }
 

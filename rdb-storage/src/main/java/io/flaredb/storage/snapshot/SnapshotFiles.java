@@ -31,14 +31,4 @@ public record SnapshotFiles(ApplyState applyState, Map<ColumnFamily, List<Path>>
     public List<Path> of(ColumnFamily family) {
         return files.getOrDefault(family, List.of());
     }
-
-    /**
-     * Returns whether the snapshot has region variables, or data of a column family that is created
-     * on demand.
-     */
-    public boolean hasExpiryOrWatchState() {
-        return !applyState.variables().values().isEmpty()
-                || files.keySet().stream()
-                        .anyMatch(family -> family.isCreatedOnDemand() && !of(family).isEmpty());
-    }
 }

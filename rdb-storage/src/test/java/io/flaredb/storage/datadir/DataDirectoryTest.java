@@ -123,15 +123,15 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {6, 7, 11})
-    void rejectsOlderAndNewerFormats(int version) {
+    @ValueSource(ints = {8, 9, 10, 12})
+    void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
+        var files = DataDirectory.list(dir, "*");
 
         assertUnusable(
-                "has format "
-                        + version
-                        + ", but this version of FlareDB supports only formats 8 to 10");
+                "has format " + version + ", but this version of FlareDB supports only format 11");
+        assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
     }
 
     @Test

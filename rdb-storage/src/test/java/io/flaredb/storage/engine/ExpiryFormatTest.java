@@ -15,23 +15,15 @@ import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionVariable;
-import io.flaredb.storage.meta.StateKey;
-import io.flaredb.storage.meta.StateValue;
-import io.flaredb.storage.rocks.RocksStore;
 import io.flaredb.storage.snapshot.Canonicalizer;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Path;
-import java.util.List;
-import java.util.Objects;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/**
- * Tests the stored form of expiries, leases and region variables, and that a store which does not
- * use them stays compatible with the previous release.
- */
+/** Tests the stored form of expiries, leases and region variables. */
 final class ExpiryFormatTest extends EngineFixture {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
@@ -39,8 +31,7 @@ final class ExpiryFormatTest extends EngineFixture {
 
     @TempDir Path otherDir;
 
-    /** The kinds of state that need the new format. */
-    enum NewState {
+    enum State {
         TTL,
         ATTACHMENT,
         LEASE_RECORD,
@@ -59,40 +50,9 @@ final class ExpiryFormatTest extends EngineFixture {
         }
     }
 
-    @Test
-    void keepsThePreviousFormatWhileExpiryIsUnused() {
-        write(batch -> batch.putVersioned(KEY, VALUE, ExpiryChange.CLEAR));
-        write(batch -> batch.deleteRangeVersioned(KeyRange.ALL));
-        assertThat(engine.scanExpiries(KeyRange.ALL, 1, 1).entries()).isEmpty();
-        assertThat(engine.scanLeases(KeyRange.ALL, 1, 1).entries()).isEmpty();
-        assertThat(engine.getLease(LEASE)).isNull();
-        try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
-            assertThat(installInto(other).hasExpiryOrWatchState()).isFalse();
-        }
-        engine.replicas().destroy(REGION, KeyRange.ALL);
-        engine.close();
-
-        for (Path each : List.of(dir, otherDir)) {
-            assertThat(format(each)).isEqualTo(8);
-            assertThat(RocksStore.storedFamilies(each))
-                    .extracting(ColumnFamily::familyName)
-                    .containsExactly("default", "cas", "raft_state", "requests");
-        }
-    }
-
-    /** The expected value was computed by the release that supports only cluster version 2. */
-    @Test
-    void checksumWithoutExpiryEqualsThatOfThePreviousRelease() {
-        swap("k", 0, "v");
-        assertThat(checksum(engine)).isEqualTo(-407098041892338389L);
-
-        engine.upgradeForExpiry(); // another region on this store may have used a TTL
-        assertThat(checksum(engine)).isEqualTo(-407098041892338389L);
-    }
-
     @ParameterizedTest
     @EnumSource
-    void firstUseUpgradesTheDirectoryAndEveryReceiverOfItsSnapshot(NewState state) {
+    void stateSurvivesARestartAndASnapshot(State state) {
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
             write(state::writeTo);
             ApplyState written = engine.applyState(REGION);
@@ -106,14 +66,11 @@ final class ExpiryFormatTest extends EngineFixture {
             assertThat(other.getVersioned(KEY)).isEqualTo(engine.getVersioned(KEY));
             assertThat(other.getLease(LEASE)).isEqualTo(engine.getLease(LEASE));
         }
-        engine.close();
-        assertThat(format(dir)).isEqualTo(10);
-        assertThat(format(otherDir)).isEqualTo(10);
     }
 
     @ParameterizedTest
     @EnumSource(names = {"TTL", "LEASE_RECORD", "REGION_TIME"})
-    void snapshotReplacesStateThatItDoesNotHave(NewState state) {
+    void snapshotReplacesStateThatItDoesNotHave(State state) {
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
             write(other, state::writeTo);
 
@@ -124,19 +81,8 @@ final class ExpiryFormatTest extends EngineFixture {
     }
 
     @Test
-    void completesUpgradeInterruptedBetweenColumnFamilies() {
-        engine.close();
-        RawStore.addFamily(dir, "expiry");
-        reopen();
-
-        write(NewState.LEASE_RECORD::writeTo);
-
-        assertThat(engine.getLease(LEASE)).isEqualTo(VALUE);
-    }
-
-    @Test
-    void detectsLossOfAColumnFamilyAfterTheUpgrade() {
-        write(NewState.TTL::writeTo);
+    void detectsLossOfAColumnFamily() {
+        write(State.TTL::writeTo);
         engine.close();
         RawStore.dropFamily(dir, ColumnFamily.EXPIRY);
 
@@ -147,7 +93,7 @@ final class ExpiryFormatTest extends EngineFixture {
 
     @Test
     void scansCountsAndRangeDeletesIgnoreLeases() {
-        write(NewState.LEASE_RECORD::writeTo);
+        write(State.LEASE_RECORD::writeTo);
         assertThat(engine.scanVersioned(KeyRange.ALL, 1, 1).entries()).isEmpty();
         assertThat(engine.countVersioned(KeyRange.ALL, 1).count()).isZero();
 
@@ -166,19 +112,13 @@ final class ExpiryFormatTest extends EngineFixture {
             for (int i = 0; i < 2_000; i++) {
                 batch.putVersioned(Bytes.utf8("a" + i), VALUE, new ExpiryChange.After(5));
             }
-            NewState.TTL.writeTo(batch);
+            State.TTL.writeTo(batch);
         });
 
         write(batch -> batch.deleteRangeVersioned(KeyRange.startingWith(Bytes.utf8("a"))));
 
         assertThat(engine.scanExpiries(KeyRange.ALL, 10, 1_000).entries())
                 .containsExactly(new ExpiryEntry(KEY, new KeyExpiry.Deadline(5)));
-    }
-
-    private static int format(Path closed) {
-        byte[] stored =
-                RawStore.get(closed, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode()));
-        return StateValue.toU32(StateKey.FORMAT, Objects.requireNonNull(stored));
     }
 
     private static long checksum(StorageEngine of) {
@@ -188,7 +128,7 @@ final class ExpiryFormatTest extends EngineFixture {
                 .checksum();
     }
 
-    private SnapshotFiles installInto(StorageEngine target) {
+    private void installInto(StorageEngine target) {
         SnapshotFiles files =
                 engine.replicas()
                         .export(
@@ -197,6 +137,5 @@ final class ExpiryFormatTest extends EngineFixture {
                                 engine.replicas().staging("out"),
                                 () -> false);
         target.replicas().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
-        return files;
     }
 }

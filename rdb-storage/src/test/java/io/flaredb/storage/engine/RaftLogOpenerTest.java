@@ -16,14 +16,10 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StateKey;
-import io.flaredb.storage.meta.StateValue;
-import io.flaredb.storage.meta.StoreIdentity;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.UUID;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -45,35 +41,11 @@ class RaftLogOpenerTest {
         StorageEngine.open(dir, OPTIONS, ProcessRole.STORE).close();
 
         assertThat(columnFamilies(dir))
-                .containsExactlyInAnyOrder("default", "cas", "raft_state", "requests");
+                .containsExactlyInAnyOrder(
+                        "default", "cas", "raft_state", "requests", "expiry", "leases", "history");
         assertThat(columnFamilies(dir.resolve("raft")))
                 .containsExactlyInAnyOrder("default", "raft_log", "raft_state");
         assertThat(dir.resolve("raft-log")).doesNotExist();
-    }
-
-    @Test
-    void unreplicatedPlacementDriverReceivesALogAndANewFormat() {
-        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-            engine.writeIdentity(
-                    new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), 1, 0));
-        }
-        removeLog(dir);
-
-        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS, ProcessRole.STORE))
-                .isInstanceOf(DataDirectoryUnusableException.class);
-        assertThat(DataDirectory.list(dir, "raft*")).isEmpty();
-        assertThat(format(dir)).isEqualTo(StateValue.ofU32(8));
-
-        try (StorageEngine engine =
-                StorageEngine.open(dir, OPTIONS, ProcessRole.PLACEMENT_DRIVER)) {
-            append(engine);
-        }
-        assertThat(format(dir)).isEqualTo(StateValue.ofU32(9));
-        append(dir, OPTIONS);
-    }
-
-    private static byte @Nullable [] format(Path data) {
-        return RawStore.get(data, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode()));
     }
 
     /** Leaves a directory that has no log and records no engine. */

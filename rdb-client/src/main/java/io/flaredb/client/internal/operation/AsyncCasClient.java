@@ -48,7 +48,6 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.Supplier;
 
 /** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncCasClient implements AsyncCasKv {
@@ -89,34 +88,15 @@ public final class AsyncCasClient implements AsyncCasKv {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
                     ArgumentValidator.checkExpiry(expiry);
-                    return ifSupported(
+                    return writeConditionally(
+                            KvMethod.COMPARE_AND_SWAP,
                             key,
-                            expiry,
-                            deadline,
-                            () ->
-                                    writeConditionally(
-                                            KvMethod.COMPARE_AND_SWAP,
-                                            key,
-                                            (region, id) ->
-                                                    swapRequest(
-                                                                    region,
-                                                                    id,
-                                                                    key,
-                                                                    expectedVersion,
-                                                                    value,
-                                                                    expiry)
-                                                            .setWantCurrentValue(true)
-                                                            .build(),
-                                            deadline));
+                            (region, id) ->
+                                    swapRequest(region, id, key, expectedVersion, value, expiry)
+                                            .setWantCurrentValue(true)
+                                            .build(),
+                            deadline);
                 });
-    }
-
-    /** Starts a write, after checking the cluster version if the write changes an expiry. */
-    private <T> CompletableFuture<T> ifSupported(
-            Bytes key, Expiry expiry, Deadline deadline, Supplier<CompletableFuture<T>> write) {
-        return ExpiryMapper.isChange(expiry)
-                ? kv.requireExpirySupport(key, deadline).thenCompose(supported -> write.get())
-                : write.get();
     }
 
     private static CompareAndSwapRequest.Builder swapRequest(
@@ -174,21 +154,14 @@ public final class AsyncCasClient implements AsyncCasKv {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
                     ArgumentValidator.checkExpiry(expiry);
-                    return ifSupported(
-                            key,
-                            expiry,
-                            deadline,
-                            () ->
-                                    kv.write(
-                                            new KvWrite<>(
-                                                    KvMethod.CAS_PUT,
-                                                    List.of(key),
-                                                    (region, id) ->
-                                                            putRequest(
-                                                                    region, id, key, value, expiry),
-                                                    KvMessageMapper::toVersion,
-                                                    WriteOutcomes::swapped),
-                                            deadline));
+                    return kv.write(
+                            new KvWrite<>(
+                                    KvMethod.CAS_PUT,
+                                    List.of(key),
+                                    (region, id) -> putRequest(region, id, key, value, expiry),
+                                    KvMessageMapper::toVersion,
+                                    WriteOutcomes::swapped),
+                            deadline);
                 });
     }
 
@@ -199,23 +172,15 @@ public final class AsyncCasClient implements AsyncCasKv {
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkExpiry(expiry);
-                    return ifSupported(
-                            key,
-                            expiry,
-                            deadline,
-                            () ->
-                                    kv.write(
-                                            new KvWrite<>(
-                                                    KvMethod.CAS_INCREMENT,
-                                                    List.of(key),
-                                                    (region, id) ->
-                                                            incrementRequest(
-                                                                    region, id, key, delta, expiry),
-                                                    response ->
-                                                            KvMessageMapper.toResult(
-                                                                    key, delta, response),
-                                                    WriteOutcome.Increment::new),
-                                            deadline));
+                    return kv.write(
+                            new KvWrite<>(
+                                    KvMethod.CAS_INCREMENT,
+                                    List.of(key),
+                                    (region, id) ->
+                                            incrementRequest(region, id, key, delta, expiry),
+                                    response -> KvMessageMapper.toResult(key, delta, response),
+                                    WriteOutcome.Increment::new),
+                            deadline);
                 });
     }
 
@@ -321,27 +286,10 @@ public final class AsyncCasClient implements AsyncCasKv {
                     List<CasOperation> batch = List.copyOf(operations);
                     ArgumentValidator.checkCasBatch(batch);
                     List<Bytes> keys = batch.stream().map(CasOperation::key).toList();
-                    Supplier<CompletableFuture<CasBatchResult>> write =
-                            () ->
-                                    new BatchWriter(kv, deadline)
-                                            .swapAll(
-                                                    keys,
-                                                    batch.stream()
-                                                            .map(KvMessageMapper::toProto)
-                                                            .toList())
-                                            .thenApply(response ->
-                                                    KvMessageMapper.toResult(keys, response));
-                    return batch.stream().anyMatch(AsyncCasClient::needsExpirySupport)
-                            ? kv.requireExpirySupport(keys.get(0), deadline)
-                                    .thenCompose(supported -> write.get())
-                            : write.get();
+                    return new BatchWriter(kv, deadline)
+                            .swapAll(keys, batch.stream().map(KvMessageMapper::toProto).toList())
+                            .thenApply(response -> KvMessageMapper.toResult(keys, response));
                 });
-    }
-
-    /** The unconditional put in a batch was introduced together with expiry. */
-    private static boolean needsExpirySupport(CasOperation operation) {
-        return operation instanceof CasOperation.Put
-                || ExpiryMapper.isChange(KvMessageMapper.expiryOf(operation));
     }
 
     @Override
@@ -358,17 +306,7 @@ public final class AsyncCasClient implements AsyncCasKv {
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkExpiry(expiry);
-                    return ifSupported(
-                            key,
-                            expiry,
-                            deadline,
-                            () ->
-                                    updates.run(
-                                            new UpdateAccess(expiry),
-                                            executor,
-                                            key,
-                                            change,
-                                            deadline));
+                    return updates.run(new UpdateAccess(expiry), executor, key, change, deadline);
                 });
     }
 

@@ -80,8 +80,8 @@ public final class AsyncLeaseClient implements AsyncLeases {
         byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES];
         random.nextBytes(bytes);
         Bytes prefix = Bytes.wrap(bytes);
-        return kv.requireExpirySupport(prefix, deadline)
-                .thenCompose(supported -> new LeaseRequests(kv, deadline).grant(prefix, ttlMs))
+        return new LeaseRequests(kv, deadline)
+                .grant(prefix, ttlMs)
                 .thenApply(AsyncLeaseClient::toLeaseId);
     }
 

@@ -21,7 +21,6 @@ import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
-import io.flaredb.proto.pd.GetConfigRequest;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
@@ -51,7 +50,6 @@ public final class PlacementClient {
 
     private final PdConnection connection;
     private final RetryLoop retry;
-    private final AtomicInteger clusterVersion = new AtomicInteger(1);
 
     /** Creates the client. It refreshes the members until the channels or the timer are closed. */
     public PlacementClient(
@@ -77,24 +75,6 @@ public final class PlacementClient {
     /** Returns the cluster ID, or 0 before the first response. */
     public long cachedClusterId() {
         return connection.locator().clusterId();
-    }
-
-    /** Returns the highest cluster version that a response has reported, or 1. */
-    public int cachedClusterVersion() {
-        return clusterVersion.get();
-    }
-
-    /** Updates {@link #cachedClusterVersion} from the leader. */
-    public CompletableFuture<Void> refreshClusterVersion(Deadline deadline) {
-        return call(
-                        PlacementDriverGrpc.getGetConfigMethod(),
-                        cluster -> GetConfigRequest.newBuilder().setClusterId(cluster).build(),
-                        deadline)
-                .thenAccept(config -> learnVersion(config.getClusterVersion()));
-    }
-
-    private void learnVersion(int reported) {
-        clusterVersion.accumulateAndGet(reported, Math::max);
     }
 
     public CompletableFuture<Long> clusterId(Deadline deadline) {
@@ -300,7 +280,6 @@ public final class PlacementClient {
                     "cluster " + Long.toUnsignedString(cluster) + " has no store yet");
         }
         pinClusterId(cluster);
-        learnVersion(response.getClusterVersion());
         return response.getRoute();
     }
 

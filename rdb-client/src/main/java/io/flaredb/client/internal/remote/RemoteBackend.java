@@ -98,10 +98,8 @@ public final class RemoteBackend implements Backend {
         RegionRequestSender regions = new RegionRequestSender(locator, stores, retry);
         this.kv =
                 new RemoteKvSender(
-                        regions,
-                        new IdempotentWriter(locator, stores, regions, retry),
-                        new ExpiryGate(placement, regions),
-                        null);
+                        regions, new IdempotentWriter(locator, stores, regions, retry), null);
+
         this.watchChannels = new ChannelPool(identity);
         this.watches =
                 new RemoteWatchTransport(
@@ -118,7 +116,6 @@ public final class RemoteBackend implements Backend {
                 new RemoteKvSender(
                         coordinationRegions,
                         kv.writer().through(coordinationStores, coordinationRegions),
-                        kv.expiryGate(),
                         null);
         this.lockWatches =
                 new RemoteWatchTransport(
@@ -165,13 +162,12 @@ public final class RemoteBackend implements Backend {
      * resolve an unknown outcome itself.
      */
     public KvSender kv(RequestId callerId) {
-        return new RemoteKvSender(kv.reader(), kv.writer(), kv.expiryGate(), callerId);
+        return new RemoteKvSender(kv.reader(), kv.writer(), callerId);
     }
 
     /** Returns a sender whose writes share no session with those of any other sender. */
     public KvSender kvWithOwnSessions() {
-        return new RemoteKvSender(
-                kv.reader(), kv.writer().withOwnSessions(), kv.expiryGate(), null);
+        return new RemoteKvSender(kv.reader(), kv.writer().withOwnSessions(), null);
     }
 
     /** Restricts this backend to one cluster. Call it before the first operation. */

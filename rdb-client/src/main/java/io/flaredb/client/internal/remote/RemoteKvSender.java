@@ -18,19 +18,11 @@ import org.jspecify.annotations.Nullable;
  * @param callerId the request ID of every write, or null to assign a new ID to each
  */
 record RemoteKvSender(
-        RegionRequestSender reader,
-        IdempotentWriter writer,
-        ExpiryGate expiryGate,
-        @Nullable RequestId callerId)
+        RegionRequestSender reader, IdempotentWriter writer, @Nullable RequestId callerId)
         implements KvSender {
     @Override
     public KvSender stale() {
-        return new RemoteKvSender(reader.stale(), writer, expiryGate, callerId);
-    }
-
-    @Override
-    public CompletableFuture<Void> requireExpirySupport(Bytes key, Deadline deadline) {
-        return expiryGate.require(key, deadline);
+        return new RemoteKvSender(reader.stale(), writer, callerId);
     }
 
     @Override

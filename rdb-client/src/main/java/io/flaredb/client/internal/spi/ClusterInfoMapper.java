@@ -48,8 +48,7 @@ public final class ClusterInfoMapper {
     }
 
     public static ServerVersion version(NodeVersion version) {
-        return new ServerVersion(
-                version.getSoftware(), Math.max(1, version.getMaxClusterVersion()));
+        return new ServerVersion(version.getSoftware(), version.getMaxClusterVersion());
     }
 
     private static StoreInfo.Lifecycle lifecycle(StoreLifecycle lifecycle) {

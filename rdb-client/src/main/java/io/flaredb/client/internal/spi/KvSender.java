@@ -29,16 +29,6 @@ public interface KvSender {
         return this;
     }
 
-    /**
-     * Completes when every store is known to support TTLs and leases, and fails if the cluster
-     * version is too low. A store of an older release would ignore the expiry of a write.
-     *
-     * @param key the key that the caller is about to write
-     */
-    default CompletableFuture<Void> requireExpirySupport(Bytes key, Deadline deadline) {
-        return CompletableFuture.completedFuture(null);
-    }
-
     /** Finds the region that contains a key. The empty key belongs to the first region. */
     CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline);
 

@@ -22,7 +22,7 @@ public final class SchedulingMapper {
                 response.getConfig().getReplicas(),
                 response.getConfig().getPdMembers(),
                 Duration.ofMillis(response.getMaxStoreDownTimeMs()),
-                Math.max(1, response.getClusterVersion()));
+                response.getClusterVersion());
     }
 
     public static List<SchedulerInfo> schedulers(ListSchedulersResponse response) {

@@ -155,7 +155,7 @@ abstract class RpcTarget implements FuzzTarget {
                     StorageEngine.open(dataDirectory, STORAGE, ProcessRole.PLACEMENT_DRIVER)) {
                 engine.writeIdentity(
                         new StoreIdentity(
-                                ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), CLUSTER_ID, 0));
+                                ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), CLUSTER_ID, 1));
             }
         }
         return PlacementDriverServer.start(
