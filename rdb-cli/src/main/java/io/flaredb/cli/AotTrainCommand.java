@@ -6,10 +6,11 @@ import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.StdoutWriter;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.node.DevServer;
+import io.flaredb.node.NodeDirectory;
+import io.flaredb.pd.PdOptions;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.StoreOptions;
-import io.flaredb.server.StoreServer;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -37,7 +38,8 @@ import picocli.CommandLine.Spec;
         hidden = true,
         description = "Run common commands once to train the JVM's ahead-of-time cache.")
 final class AotTrainCommand implements Callable<Integer> {
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
+    private static final ServerAddress ANY_PORT =
+            ServerAddress.of(HostAndPort.parse("127.0.0.1:0"));
 
     private static final List<List<String>> COMMANDS =
             List.of(
@@ -76,20 +78,15 @@ final class AotTrainCommand implements Callable<Integer> {
     }
 
     private void train(Path directory) {
-        try (PlacementDriverServer pd =
-                        PlacementDriverServer.start(
-                                ANY_PORT,
-                                directory.resolve("pd"),
-                                ServerEnvironment.DEFAULT,
-                                this::reportFailure);
-                StoreServer store =
-                        StoreServer.start(
-                                directory.resolve("store"),
-                                ANY_PORT,
-                                List.of(pd.address()),
-                                StoreOptions.defaults(),
-                                this::reportFailure)) {
-            COMMANDS.forEach(command -> run(pd.address(), command));
+        try (DevServer server =
+                new DevServer(
+                        new NodeDirectory(directory),
+                        ANY_PORT,
+                        ANY_PORT,
+                        StoreOptions.defaults(),
+                        PdOptions.defaults(),
+                        this::reportFailure)) {
+            COMMANDS.forEach(command -> run(server.pdAddress(), command));
         }
     }
 

@@ -12,11 +12,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.domain.JavaModifier;
 import com.tngtech.archunit.core.domain.JavaPackage;
+import com.tngtech.archunit.core.domain.properties.HasModifiers;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption.DoNotIncludeTests;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.watch.WatchCursor;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
@@ -176,6 +181,87 @@ class ArchitectureTest {
     }
 
     @Test
+    void apiSignaturesContainOnlyApiTypes() {
+        List<JavaClass> api = product.stream().filter(ArchitectureTest::isApi).toList();
+
+        assertThat(api)
+                .isNotEmpty()
+                .allSatisfy(type ->
+                        assertThat(signatureTypes(type))
+                                .as(type.getName())
+                                .filteredOn(used ->
+                                        used.getPackageName().matches("(io.flaredb|com.google).*"))
+                                .allMatch(ArchitectureTest::isApi));
+    }
+
+    @Test
+    void clientHasOnlyTheDocumentedApiPackages() {
+        assertThat(product.getPackage("io.flaredb.client").getSubpackages())
+                .map(JavaPackage::getRelativeName)
+                .containsExactlyInAnyOrder(
+                        "admin",
+                        "auth",
+                        "lease",
+                        "metrics",
+                        "recipe",
+                        "tso",
+                        "typed",
+                        "watch",
+                        "internal");
+    }
+
+    /** A public constructor would change with every new option. */
+    @Test
+    void optionsOfTheApiHaveNoPublicConstructor() {
+        classes()
+                .that()
+                .resideInAPackage("io.flaredb.client..")
+                .and()
+                .haveSimpleNameEndingWith("Options")
+                .should()
+                .haveOnlyPrivateConstructors()
+                .check(product);
+    }
+
+    @Test
+    void protocolModuleHasNoConnectionCode() {
+        noClasses()
+                .that()
+                .resideInAPackage("io.flaredb.proto..")
+                .should()
+                .dependOnClassesThat()
+                .haveNameMatching("(javax?.net|java.security|io.grpc.ManagedChannel).*")
+                .check(product);
+    }
+
+    /** The commands {@code pd} and {@code server} each run one server. */
+    @Test
+    void commandsLeaveTheAssemblyOfANodeToItsModule() {
+        noClasses()
+                .that()
+                .resideInAPackage("io.flaredb.cli..")
+                .and()
+                .haveNameNotMatching(".*[.](Pd|Server)Command")
+                .should()
+                .dependOnClassesThat()
+                .haveNameMatching(".*[.](PlacementDriverServer|PdNode|StoreServer|StoreNode)")
+                .check(product);
+    }
+
+    /** The command line only logs the size of the heap. */
+    @Test
+    void oneClassDividesTheHeap() {
+        noClasses()
+                .that()
+                .doNotBelongToAnyOf(HeapBudget.class)
+                .and()
+                .resideOutsideOfPackage("io.flaredb.cli..")
+                .should()
+                .callMethod(Runtime.class, "maxMemory")
+                .check(product);
+    }
+
+    @Test
     void packagesAreNamedForConcepts() {
         classes()
                 .should()
@@ -216,6 +302,26 @@ class ArchitectureTest {
                                 .filter(each -> !each.isAnnotatedWith(NullMarked.class))
                                 .map(JavaPackage::getName))
                 .isEmpty();
+    }
+
+    private static boolean isApi(JavaClass type) {
+        return type.getPackageName().matches("io.flaredb.(bytes|client)(?!.internal).*")
+                && isVisible(type);
+    }
+
+    private static boolean isVisible(HasModifiers element) {
+        return element.getModifiers().contains(JavaModifier.PUBLIC)
+                || element.getModifiers().contains(JavaModifier.PROTECTED);
+    }
+
+    private static Set<JavaClass> signatureTypes(JavaClass type) {
+        Set<JavaClass> types = new HashSet<>();
+        Stream.concat(type.getSuperclass().stream(), type.getInterfaces().stream())
+                .forEach(parent -> types.addAll(parent.getAllInvolvedRawTypes()));
+        type.getMembers().stream()
+                .filter(ArchitectureTest::isVisible)
+                .forEach(member -> types.addAll(member.getAllInvolvedRawTypes()));
+        return types;
     }
 
     private static Stream<JavaClass> handWritten() {

@@ -15,13 +15,18 @@ public record NodeDirectory(Path path) {
         return path.resolve("store");
     }
 
+    /** Returns whether either subdirectory exists. */
+    public boolean hasData() {
+        return Files.exists(pd()) || Files.exists(store());
+    }
+
     /** Rejects a directory that has another layout, in which the node would not find the data. */
     public void checkLayout() {
         if (DataDirectory.isDataDirectory(path)) {
             throw unusable(
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server', or move it to the subdirectory pd or store of a new directory");
         }
-        if (!Files.exists(pd()) && !Files.exists(store())) {
+        if (!hasData()) {
             DataDirectory.checkUsable(path);
         }
     }

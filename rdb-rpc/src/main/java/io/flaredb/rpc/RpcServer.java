@@ -1,5 +1,6 @@
 package io.flaredb.rpc;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
@@ -58,17 +59,6 @@ public final class RpcServer implements AutoCloseable {
     private static final int MAX_BUILT_IN_MESSAGE_BYTES = 4 * 1024;
 
     private static final Logger LOG = LoggerFactory.getLogger(RpcServer.class);
-
-    /**
-     * The limit for {@link InboundMemoryLimiter}. It is only an eighth of the heap because Netty
-     * retains entire read buffers for message fragments, which can take four times the message
-     * size.
-     */
-    private static final long MAX_IN_FLIGHT_BYTES =
-            Math.max(MAX_INBOUND_MESSAGE_BYTES, Runtime.getRuntime().maxMemory() / 8);
-
-    /** The separate limit for server-to-server traffic, which clients cannot use up. */
-    private static final long MAX_INTERNAL_IN_FLIGHT_BYTES = 2 * MAX_IN_FLIGHT_BYTES;
 
     /**
      * The minimum interval between a client's keepalive pings. A client that pings more often is
@@ -182,7 +172,14 @@ public final class RpcServer implements AutoCloseable {
             List<? extends BindableService> services,
             Duration grace,
             EventLoops loops) {
-        return start(address, environment, services, grace, loops, KEEPALIVE, MAX_IN_FLIGHT_BYTES);
+        return start(
+                address,
+                environment,
+                services,
+                grace,
+                loops,
+                KEEPALIVE,
+                HeapBudget.CLIENT_MESSAGES.bytes());
     }
 
     /** Starts a server with a custom keepalive and memory limit. Visible for tests. */
@@ -250,7 +247,7 @@ public final class RpcServer implements AutoCloseable {
             health.addService(definition.getServiceDescriptor().getName());
         }
         InboundMemoryLimiter internalMemory =
-                new InboundMemoryLimiter(MAX_INTERNAL_IN_FLIGHT_BYTES);
+                new InboundMemoryLimiter(HeapBudget.PEER_MESSAGES.bytes());
         builder.addStreamTracerFactory(clientMemory)
                 .addStreamTracerFactory(internalMemory)
                 .intercept(clientMemory)

@@ -31,12 +31,6 @@ public record StorageOptions(
      */
     private static final int MEMTABLE_DIVISOR = 2;
 
-    /** Limits it to 1/32 of the heap. During a write stall the buffer can use six times as much. */
-    private static final int HEAP_DIVISOR = 32;
-
-    /** A drain encodes up to twice the threshold into a single array. */
-    private static final long MAX_DRAIN_THRESHOLD_BYTES = 256 * MIB;
-
     /** With memtables of this share of the disk, the reserve for flushes fits into a small disk. */
     private static final int MEMTABLES_PER_DISK = 64;
 
@@ -90,10 +84,8 @@ public record StorageOptions(
     }
 
     /** Returns the size at which the write buffer is drained to RocksDB. */
-    public long drainThresholdBytes(long heapBytes) {
-        return Math.min(
-                writeBufferBytes / MEMTABLE_DIVISOR,
-                Math.min(heapBytes / HEAP_DIVISOR, MAX_DRAIN_THRESHOLD_BYTES));
+    public long drainThresholdBytes(long heapBudgetBytes) {
+        return Math.min(writeBufferBytes / MEMTABLE_DIVISOR, heapBudgetBytes);
     }
 
     private static void check(String key, long value, long min, long max) {

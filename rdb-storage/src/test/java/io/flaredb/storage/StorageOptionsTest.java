@@ -9,7 +9,7 @@ final class StorageOptionsTest {
     @Test
     void lowersDrainThresholdForSmallHeap() {
         assertThat(StorageOptions.defaults().drainThresholdBytes(8L << 30)).isEqualTo(16 << 20);
-        assertThat(StorageOptions.defaults().drainThresholdBytes(128 << 20)).isEqualTo(4 << 20);
+        assertThat(StorageOptions.defaults().drainThresholdBytes(4 << 20)).isEqualTo(4 << 20);
     }
 
     @Test

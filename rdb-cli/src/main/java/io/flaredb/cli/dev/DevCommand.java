@@ -18,13 +18,12 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DescriptorBudget;
+import io.flaredb.node.DevServer;
 import io.flaredb.pd.PdOptions;
-import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
-import io.flaredb.server.StoreServer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -129,41 +128,24 @@ public final class DevCommand extends DaemonCommand {
                                 .withEnvironment(environment)
                                 .withStorage(storageFlags.storage())
                                 .withWatchLimits(watchFlags.limits())
-                                .withAllowDataLoss(true) // no other replica could restore the data
                                 .withInitialRegions(
                                         new InitialRegions(1, initialRegions.splitKeys())));
-        PlacementDriverServer pd =
-                PlacementDriverServer.start(
+        DevServer server =
+                new DevServer(
+                        directory.singleProcess(),
                         pdAddress(address),
-                        directory.pd(),
+                        address,
+                        options,
                         storeDownTime.applyTo(PdOptions.defaults()).withEnvironment(environment),
                         daemon::fail);
-        StoreServer store;
-        try {
-            directory.checkStoreExists(pd.hasStores());
-            store =
-                    StoreServer.start(
-                            directory.onlyStore(),
-                            address,
-                            List.of(pd.addresses().local()),
-                            options,
-                            daemon::fail);
-        } catch (RuntimeException e) {
-            pd.close();
-            throw e;
-        }
         return started(
-                "pd "
-                        + pd.address()
-                        + " store "
-                        + store.address()
-                        + " cluster "
-                        + Long.toUnsignedString(pd.clusterId()),
+                "pd %s store %s cluster %s"
+                        .formatted(
+                                server.pdAddress(),
+                                server.storeAddress(),
+                                Long.toUnsignedString(server.clusterId())),
                 dataDir,
-                () -> {
-                    store.close(); // requests in flight may still need PD
-                    pd.close();
-                });
+                server::close);
     }
 
     /** Returns the addresses of the PD. On all interfaces, it advertises the host of the store. */

@@ -2,6 +2,7 @@ package io.flaredb.cli.dev;
 
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.node.NodeDirectory;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.datadir.DataDirectory;
 import java.nio.file.Files;
@@ -15,12 +16,8 @@ import java.nio.file.Path;
  * existing data would not be found.
  */
 record DevDirectory(Path path) {
-    Path pd() {
-        return path.resolve("pd");
-    }
-
-    Path onlyStore() {
-        return path.resolve("store");
+    NodeDirectory singleProcess() {
+        return new NodeDirectory(path);
     }
 
     /**
@@ -54,25 +51,11 @@ record DevDirectory(Path path) {
      */
     void checkMultiProcessLayout(int nodes) {
         checkForForeignFiles();
-        if (Files.exists(onlyStore()) || Files.exists(pd())) {
+        if (singleProcess().hasData()) {
             throw unusable("belongs to a single-process cluster; start it without --nodes");
         }
         if (nodes() > nodes) {
             throw needsNodes(nodes());
-        }
-    }
-
-    /**
-     * Checks that the store's directory exists if PD has a registered store. A new, empty store
-     * would not own the regions, so no key would be reachable.
-     *
-     * @throws CommandException if the directory is missing
-     */
-    void checkStoreExists(boolean pdHasStore) {
-        if (pdHasStore && !DataDirectory.isDataDirectory(onlyStore())) {
-            throw unusable(
-                    "has no \"store\" subdirectory, but its PD has a registered store; restore the"
-                            + " subdirectory");
         }
     }
 
@@ -82,7 +65,7 @@ record DevDirectory(Path path) {
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb"
                             + " server'");
         }
-        boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || nodes() > 0;
+        boolean hasLayout = singleProcess().hasData() || nodes() > 0;
         if (!hasLayout) {
             DataDirectory.checkUsable(path);
         }

@@ -418,13 +418,6 @@ public final class MetadataCodec {
     }
 
     private static boolean startsWith(Bytes key, Bytes prefix) {
-        return key.size() == prefix.size() + Long.BYTES
-                && Arrays.equals(
-                        key.unsafeArray(),
-                        0,
-                        prefix.size(),
-                        prefix.unsafeArray(),
-                        0,
-                        prefix.size());
+        return key.size() == prefix.size() + Long.BYTES && key.startsWith(prefix);
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.raft.transport;
 
 import com.google.protobuf.Message;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.rpc.RaftServerService;
@@ -23,13 +24,11 @@ import org.jspecify.annotations.Nullable;
  * that they need.
  */
 final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesRequest> {
-    /** The unapplied entries of all replicas may use up to a quarter of the heap. */
-    private static final int HEAP_DIVISOR = 4;
 
     /** A replica with a smaller backlog is never throttled. */
     private static final long MIN_THROTTLED_BYTES = 4L << 20;
 
-    private final long maxBacklogBytes = Runtime.getRuntime().maxMemory() / HEAP_DIVISOR;
+    private final long maxBacklogBytes = HeapBudget.UNAPPLIED_ENTRIES.bytes();
 
     /**
      * The lower threshold for resuming. After one successful probe the leader sends up to 32

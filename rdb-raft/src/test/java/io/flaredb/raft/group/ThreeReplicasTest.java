@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.NotLeaderException;
@@ -312,7 +313,7 @@ class ThreeReplicasTest {
         startThree();
         long slow = followerId();
         RaftLog log = cluster.store(slow).engine.replicas().log(TestCluster.REGION);
-        long maxBacklogBytes = Runtime.getRuntime().maxMemory() / 4;
+        long maxBacklogBytes = HeapBudget.UNAPPLIED_ENTRIES.bytes();
         String value = "x".repeat(64 << 10);
         int entries = (int) (maxBacklogBytes / value.length()) + 1_000;
         Lock applying = cluster.store(slow).machine(TestCluster.REGION).applyLock;

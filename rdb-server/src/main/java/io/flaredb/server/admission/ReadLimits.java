@@ -1,5 +1,7 @@
 package io.flaredb.server.admission;
 
+import io.flaredb.bytes.internal.HeapBudget;
+
 /**
  * The thread and memory limits for reads. When a limit is reached, the store rejects reads with
  * {@code ServerIsBusy}. All values must be positive.
@@ -23,21 +25,17 @@ public record ReadLimits(
 
     private static final int DEFAULT_RESPONSE_BYTES = (4 << 20) - (256 << 10);
 
-    public static final ReadLimits DEFAULT =
-            forMachine(
-                    Runtime.getRuntime().availableProcessors(), Runtime.getRuntime().maxMemory());
+    public static final ReadLimits DEFAULT = forMachine(Runtime.getRuntime().availableProcessors());
 
-    /**
-     * Limits the thread count so that one full response per thread fits in an eighth of the heap.
-     */
-    static ReadLimits forMachine(int cores, long heapBytes) {
-        long maxThreads = Math.max(2, heapBytes / 8 / DEFAULT_RESPONSE_BYTES);
+    /** Limits the thread count so that one full response per thread fits in their budget. */
+    private static ReadLimits forMachine(int cores) {
+        long maxThreads = Math.max(2, HeapBudget.READ_PAGES.bytes() / DEFAULT_RESPONSE_BYTES);
         return new ReadLimits(
                 (int) Math.min(Math.max(16, 4 * cores), maxThreads),
                 16_384,
-                Math.min(64L << 20, heapBytes / 16),
+                HeapBudget.QUEUED_READS.bytes(),
                 DEFAULT_RESPONSE_BYTES,
-                heapBytes / 8);
+                HeapBudget.UNSENT_RESPONSES.bytes());
     }
 
     public ReadLimits {

@@ -1,5 +1,6 @@
 package io.flaredb.server.admission;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.internal.transport.CongestionWindow;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
@@ -25,16 +26,9 @@ public final class WriteAdmission {
     /** Proposes a write immediately, for callers that have no other writes to batch with it. */
     public static final Executor UNBATCHED = Runnable::run;
 
-    /**
-     * The memory budget for in-flight writes of all regions. It is a small fraction of the heap
-     * because a write is held several times: as a request, as a log entry and once per follower.
-     */
-    private static final long MAX_IN_FLIGHT_BYTES =
-            Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
-
     private final StorageEngine engine;
     private final WriteThrottle throttle;
-    private final TieredMemoryBudget budget = new TieredMemoryBudget(MAX_IN_FLIGHT_BYTES);
+    private final TieredMemoryBudget budget = new TieredMemoryBudget(HeapBudget.WRITES.bytes());
 
     public WriteAdmission(StorageEngine engine, WriteThrottle throttle) {
         this.engine = engine;

@@ -2,6 +2,7 @@ package io.flaredb.server.expiry;
 
 import com.google.common.annotations.VisibleForTesting;
 import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogRateLimiter;
@@ -37,9 +38,7 @@ public final class ExpiryScheduler implements AutoCloseable {
 
     /** The torture test sets the property, so that the queues overflow. */
     private static final long DEFAULT_BUDGET_BYTES =
-            Long.getLong(
-                    "flaredb.expiry.budgetBytes",
-                    Math.min(256L << 20, Runtime.getRuntime().maxMemory() / 16));
+            Long.getLong("flaredb.expiry.budgetBytes", HeapBudget.EXPIRY_QUEUES.bytes());
 
     /** Deadlines that pass within this time share a log entry. */
     private static final long MIN_WAIT_MILLIS = 10;

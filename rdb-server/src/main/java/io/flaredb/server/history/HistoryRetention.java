@@ -1,5 +1,6 @@
 package io.flaredb.server.history;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.storage.DataCorruptionException;
@@ -30,9 +31,6 @@ public final class HistoryRetention implements AutoCloseable {
 
     /** A trim can cause a flush and a compaction, so it removes an eighth of a limit at once. */
     private static final int STEP_DIVISOR = 8;
-
-    private static final long MAX_CACHE_BYTES =
-            Math.min(32L << 20, Runtime.getRuntime().maxMemory() / 8);
 
     private final DiskSpaceMonitor disk;
     private final long maxBytes;
@@ -71,7 +69,8 @@ public final class HistoryRetention implements AutoCloseable {
         this.wallMillis = wallMillis;
         this.metrics = metrics;
         this.onCorruption = onCorruption;
-        this.cacheBudget = new HistoryCacheBudget(Math.min(maxBytes, MAX_CACHE_BYTES));
+        this.cacheBudget =
+                new HistoryCacheBudget(Math.min(maxBytes, HeapBudget.HISTORY_CACHE.bytes()));
         this.trimmedByAge = trimCounter(metrics, "age");
         this.trimmedBySize = trimCounter(metrics, "size");
         this.trimmedByDisk = trimCounter(metrics, "disk");

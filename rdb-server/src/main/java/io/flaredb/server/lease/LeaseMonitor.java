@@ -2,6 +2,7 @@ package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.Command;
@@ -44,13 +45,6 @@ import org.jspecify.annotations.Nullable;
  * regions that this store leads. Only {@link #keys} blocks. Thread-safe.
  */
 public final class LeaseMonitor implements AutoCloseable {
-    /** The memory for the keys of all attachment indexes. */
-    private static final int MAX_INDEX_BYTES =
-            (int) Math.min(128L << 20, Runtime.getRuntime().maxMemory() / 16);
-
-    /** The memory for the requests that wait for a lookup or a deletion. */
-    private static final long MAX_WAITING_BYTES =
-            Math.min(32L << 20, Runtime.getRuntime().maxMemory() / 32);
 
     private static final long MAX_RELEASE_WAIT_MILLIS = 1_000;
     private static final Duration LOOKUP_BACKOFF = Duration.ofMillis(50);
@@ -76,7 +70,8 @@ public final class LeaseMonitor implements AutoCloseable {
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
     private final Semaphore indexBudgetBytes;
-    private final RequestMemoryBudget waitingBudget = new RequestMemoryBudget(MAX_WAITING_BYTES);
+    private final RequestMemoryBudget waitingBudget =
+            new RequestMemoryBudget(HeapBudget.LEASE_WAITS.bytes());
     private final MetricGroup metrics;
     private final Map<LeaseUpdate.Kind, Counter> events = new EnumMap<>(LeaseUpdate.Kind.class);
 
@@ -100,7 +95,7 @@ public final class LeaseMonitor implements AutoCloseable {
             LeaseLookup lookup,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
-        this(engine, lookup, metrics, onCorruption, MAX_INDEX_BYTES);
+        this(engine, lookup, metrics, onCorruption, (int) HeapBudget.ATTACHED_KEYS.bytes());
     }
 
     /** Creates a monitor with a custom memory budget. Visible for tests. */

@@ -4,6 +4,7 @@ import com.google.common.cache.CacheBuilder;
 import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
 import com.google.protobuf.Message;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
@@ -61,13 +62,6 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     private static final int RESPONSE_TIME_DIVISOR = 10;
 
-    /**
-     * At most half of the server's limit for inbound requests, because a request that the store
-     * forwards to itself counts twice against that limit.
-     */
-    private static final long MAX_IN_FLIGHT_BYTES =
-            Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
-
     private static final int MAX_WRITERS = 1_024;
     private static final Duration STOP_GRACE = Duration.ofSeconds(2);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
@@ -96,7 +90,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
      */
     public KvProxy(
             List<HostAndPort> endpoints, ChannelCredentials credentials, int maxResponseBytes) {
-        this(endpoints, credentials, maxResponseBytes, MAX_IN_FLIGHT_BYTES);
+        this(endpoints, credentials, maxResponseBytes, HeapBudget.FORWARDED_REQUESTS.bytes());
     }
 
     /** Creates a proxy with a custom memory budget. Visible for tests. */

@@ -1,5 +1,6 @@
 package io.flaredb.server.watch;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import java.time.Duration;
 
 /**
@@ -27,7 +28,7 @@ public record WatchLimits(
                     1L << 30,
                     Duration.ofHours(1),
                     40_000,
-                    Runtime.getRuntime().maxMemory() / 8,
+                    HeapBudget.UNSENT_EVENTS.bytes(),
                     Duration.ofSeconds(2),
                     Duration.ofSeconds(5));
 

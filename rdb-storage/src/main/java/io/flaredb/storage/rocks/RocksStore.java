@@ -2,6 +2,7 @@ package io.flaredb.storage.rocks;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.RocksStatistic;
@@ -157,7 +158,7 @@ public final class RocksStore implements AutoCloseable {
                                     descriptors,
                                     handles),
                             cache,
-                            options.drainThresholdBytes(Runtime.getRuntime().maxMemory()));
+                            options.drainThresholdBytes(HeapBudget.WRITE_BUFFER.bytes()));
             for (int i = 0; i < present.size(); i++) {
                 database.handles.put(present.get(i), handles.get(i));
             }

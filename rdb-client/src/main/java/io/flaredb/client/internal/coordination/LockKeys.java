@@ -4,9 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.lease.LeaseId;
-import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -44,7 +42,7 @@ record LockKeys(Bytes name) {
 
     /** Parses a key of {@link #range}. Returns null unless it is a waiter key of this lock. */
     @Nullable Waiter parseWaiter(Bytes key) {
-        byte[] suffix = Arrays.copyOfRange(key.unsafeArray(), name.size(), key.size());
+        byte[] suffix = key.slice(name.size()).unsafeArray();
         Matcher matcher = WAITER.matcher(new String(suffix, StandardCharsets.ISO_8859_1));
         return matcher.matches()
                 ? new Waiter(
@@ -54,10 +52,6 @@ record LockKeys(Bytes name) {
     }
 
     private Bytes withSuffix(String suffix) {
-        return Bytes.wrap(
-                ByteBuffer.allocate(name.size() + suffix.length())
-                        .put(name.unsafeArray())
-                        .put(suffix.getBytes(StandardCharsets.ISO_8859_1))
-                        .array());
+        return name.concat(Bytes.utf8(suffix));
     }
 }

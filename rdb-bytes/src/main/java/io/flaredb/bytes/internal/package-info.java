@@ -1,0 +1,5 @@
+/** The size limits that the modules of a server share. Not part of the API. */
+@NullMarked
+package io.flaredb.bytes.internal;
+
+import org.jspecify.annotations.NullMarked;
