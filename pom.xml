@@ -441,6 +441,23 @@
         </plugin>
         <plugin>
           <groupId>org.apache.maven.plugins</groupId>
+          <artifactId>maven-javadoc-plugin</artifactId>
+          <version>3.12.0</version>
+          <configuration>
+            <!-- Only the API. The jars are automatic modules, so Javadoc reads them from the class path. -->
+            <sourceFileIncludes>
+              <include>io/flaredb/bytes/*.java</include>
+              <include>io/flaredb/client/*.java</include>
+              <include>io/flaredb/client/*/*.java</include>
+            </sourceFileIncludes>
+            <excludePackageNames>*.internal:*.internal.*</excludePackageNames>
+            <legacyMode>true</legacyMode>
+            <doclint>all,-missing</doclint>
+            <quiet>true</quiet>
+          </configuration>
+        </plugin>
+        <plugin>
+          <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-shade-plugin</artifactId>
           <version>3.6.2</version>
         </plugin>

@@ -3,7 +3,8 @@
  * cluster or opens an embedded store.
  *
  * <p>All types are thread-safe. Keys are 1 byte to 4 KiB long, and values are at most 4 MiB. Both
- * are {@link io.flaredb.bytes.Bytes}; use {@code Bytes.utf8("...")} to convert a string.
+ * are {@link io.flaredb.bytes.Bytes}; {@link io.flaredb.client.FlareDb#typed} offers string keys
+ * and typed values.
  *
  * <p>Futures complete on the executor of {@link io.flaredb.client.FlareDbOptions}, so dependent
  * stages may block. A future may already be complete when it is returned. If the executor rejects a

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * <pre>{@code
  * try (Lease lease = db.leases().grant(Duration.ofSeconds(10))) {
  *     lease.onLost(server::stop);
- *     db.cas().put(Bytes.utf8("services/a"), address, Expiry.lease(lease.id()));
+ *     db.typed("services/", Codec.STRING).put("a", address, Expiry.lease(lease.id()));
  *     server.run();
  * }
  * }</pre>

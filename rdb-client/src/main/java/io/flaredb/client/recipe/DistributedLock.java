@@ -10,7 +10,7 @@ import java.util.Optional;
  * A lock that at most one caller in the cluster holds at a time.
  *
  * <pre>{@code
- * try (HeldLock held = db.recipes().lock(utf8("locks/report")).acquire()) {
+ * try (HeldLock held = db.recipes().lock("locks/report").acquire()) {
  *     db.cas().batch(List.of(held.guard(), CasOperation.put(key, value)));
  * }
  * }</pre>

@@ -68,9 +68,10 @@ class ReadmeIT {
     }
 
     /** The first Java block is a template. Each later one is an example, followed by its output. */
-    @Test
-    void recipesPrintDocumentedOutput() throws IOException {
-        List<Block> blocks = blocks("docs/how-to/recipes.md");
+    @ParameterizedTest
+    @ValueSource(strings = {"docs/how-to/recipes.md", "docs/how-to/typed.md"})
+    void guidePrintsDocumentedOutput(String document) throws IOException {
+        List<Block> blocks = blocks(document);
         int template = indexOfJava(blocks);
         StringBuilder examples = new StringBuilder();
         StringBuilder expected = new StringBuilder();
