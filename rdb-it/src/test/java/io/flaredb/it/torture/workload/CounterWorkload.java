@@ -1,16 +1,14 @@
 package io.flaredb.it.torture.workload;
 
-import io.flaredb.bytes.Bytes;
-import io.flaredb.client.CasKv;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.IncrementResult;
-import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.typed.TypedEntry;
+import io.flaredb.client.typed.TypedKv;
 import io.flaredb.it.torture.verdict.CounterAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.workload.OperationExecutor.Result;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
@@ -37,7 +35,7 @@ final class CounterWorkload {
                         .toList();
     }
 
-    void step(CasKv cas, RandomGenerator random) {
+    void step(TypedKv<Long> cas, RandomGenerator random) {
         Counter counter = counters.get(random.nextInt(counters.size()));
         long highestBefore = counter.audit().highestValue();
         switch (random.nextBoolean() ? increment(cas, counter.key()) : update(cas, counter.key())) {
@@ -49,33 +47,33 @@ final class CounterWorkload {
         }
     }
 
-    private Result<IncrementResult> increment(CasKv cas, WorkloadKey key) {
+    private Result<IncrementResult> increment(TypedKv<Long> cas, WorkloadKey key) {
         return executor.execute(
                 OperationStats.Kind.CAS_INCREMENT,
                 List.of(key),
                 List.of(),
-                () -> cas.increment(key.bytes(), 1),
+                () -> cas.increment(key.bytes().utf8(), 1),
                 outcome ->
                         outcome instanceof WriteOutcome.Increment(IncrementResult result)
                                 ? new Result.Completed<>(result)
                                 : notApplied(outcome));
     }
 
-    private Result<IncrementResult> update(CasKv cas, WorkloadKey key) {
+    private Result<IncrementResult> update(TypedKv<Long> cas, WorkloadKey key) {
         AtomicLong lastComputed = new AtomicLong();
         return executor.execute(
                 OperationStats.Kind.CAS_UPDATE,
                 List.of(key),
                 List.of(),
                 () -> {
-                    VersionedValue written =
+                    TypedEntry<Long> written =
                             cas.update(
-                                    key.bytes(),
+                                    key.bytes().utf8(),
                                     old -> {
-                                        lastComputed.set(parse(old) + 1);
-                                        return Bytes.utf8(lastComputed.toString());
+                                        lastComputed.set(old.orElse(0L) + 1);
+                                        return lastComputed.get();
                                     });
-                    return new IncrementResult(written.version(), lastComputed.get());
+                    return new IncrementResult(written.version(), written.value());
                 },
                 outcome -> {
                     if (!(outcome instanceof WriteOutcome.Swap(CasResult result))) {
@@ -96,7 +94,7 @@ final class CounterWorkload {
     }
 
     /** Reads every counter from the recovered cluster and checks its value. */
-    void checkFinalValues(CasKv cas) {
+    void checkFinalValues(TypedKv<Long> cas) {
         for (Counter counter : counters) {
             WorkloadKey key = counter.key();
             Result<Long> read =
@@ -104,7 +102,7 @@ final class CounterWorkload {
                             OperationStats.Kind.CAS_GET,
                             List.of(key),
                             List.of(),
-                            () -> parse(cas.get(key.bytes()).map(VersionedValue::value)),
+                            () -> cas.get(key.bytes().utf8()).map(TypedEntry::value).orElse(0L),
                             _ -> new Result.Unknown<>());
             if (read instanceof Result.Completed<Long>(var value)) {
                 counter.audit().checkFinalValue(value);
@@ -114,9 +112,5 @@ final class CounterWorkload {
                         key.name() + " could not be read at the end");
             }
         }
-    }
-
-    private static long parse(Optional<Bytes> value) {
-        return value.map(bytes -> Long.parseLong(bytes.utf8())).orElse(0L);
     }
 }

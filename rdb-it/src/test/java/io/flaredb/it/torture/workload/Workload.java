@@ -2,6 +2,7 @@ package io.flaredb.it.torture.workload;
 
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.typed.Codec;
 import io.flaredb.it.history.Recorder;
 import io.flaredb.it.history.model.CasRegister;
 import io.flaredb.it.history.model.RawRegister;
@@ -58,7 +59,7 @@ public final class Workload {
         CasClient client = cas(number, db, random);
         return () -> {
             if (random.nextInt(100) < COUNTER_PERCENT) {
-                counters.step(db.cas(), random);
+                counters.step(db.typed("", Codec.LONG), random);
             } else {
                 client.step();
             }
@@ -93,7 +94,7 @@ public final class Workload {
         SplittableRandom unused = new SplittableRandom();
         CasClient cas = cas(FINAL_READER, reader, unused);
         casKeys.all().forEach(key -> threads.run("read of " + key.name(), () -> cas.get(key)));
-        counters.checkFinalValues(reader.cas());
+        counters.checkFinalValues(reader.typed("", Codec.LONG));
         RawClient raw = raw(FINAL_READER + 1, reader, unused);
         rawKeys.all().forEach(key -> threads.run("read of " + key.name(), () -> raw.get(key)));
     }
