@@ -9,6 +9,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -48,7 +49,7 @@ public abstract class StateMachineFixture {
     }
 
     public static KvStateMachine newMachine(StorageEngine on) {
-        return new KvStateMachine(on.replicas(), REGION, KeyRange.ALL, null);
+        return new KvStateMachine(on.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null);
     }
 
     public static RegionChecksum checksum(StorageEngine on) {

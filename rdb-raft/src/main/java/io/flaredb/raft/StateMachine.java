@@ -39,7 +39,10 @@ public interface StateMachine<R> {
         return true;
     }
 
-    /** Returns the key range of the group's data, which is the content of a snapshot. */
+    /**
+     * Returns the key range of the group's data. A range in the apply state takes precedence in
+     * snapshots.
+     */
     KeyRange range();
 
     /**

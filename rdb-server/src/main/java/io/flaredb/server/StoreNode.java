@@ -400,7 +400,10 @@ public final class StoreNode implements AutoCloseable {
     public List<Region> storedRegions() {
         return engine.regions().entrySet().stream()
                 .filter(stored -> !engine.replicas().isBeingDestroyed(stored.getKey()))
-                .map(stored -> RegionPeer.parse(stored.getKey(), stored.getValue()))
+                .map(stored ->
+                        RegionPeer.withBounds(
+                                RegionPeer.parse(stored.getKey(), stored.getValue()),
+                                engine.applyState(stored.getKey()).bounds()))
                 .filter(region -> RegionPeer.peerOn(region, identity.storeId()) != null)
                 .toList();
     }

@@ -1,7 +1,6 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -11,11 +10,11 @@ import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -44,8 +43,7 @@ public final class ApplyBatch implements AutoCloseable {
 
     ApplyBatch(
             StorageBatch storage,
-            RegionId region,
-            KeyRange range,
+            RegionBounds bounds,
             SessionStore sessions,
             LeaseCounts leaseCounts,
             @Nullable ApplyObserver observer,
@@ -54,14 +52,11 @@ public final class ApplyBatch implements AutoCloseable {
         this.storage = storage;
         this.sessions = sessions;
         this.observer = observer;
-        this.leases = new LeaseExecutor(storage, range, leaseCounts);
+        storage.advanceBounds(bounds); // the first batch stores the initial bounds
+        this.leases = new LeaseExecutor(storage, bounds.range(), leaseCounts);
         this.executor =
                 new CommandExecutor(
-                        storage,
-                        leases,
-                        region,
-                        range,
-                        observer != null && isWatched() ? changes : null);
+                        storage, leases, observer != null && isWatched() ? changes : null);
     }
 
     /**
@@ -131,6 +126,11 @@ public final class ApplyBatch implements AutoCloseable {
     /** Executes {@link RaftCommand.MarkWatched}. Changes are collected from the next batch on. */
     void markWatched() {
         storage.raise(RegionVariable.WATCHED, 1);
+    }
+
+    /** Executes {@link RaftCommand.ChangeRange}, which must be the last entry of the batch. */
+    void changeRange(RegionBounds next) {
+        storage.advanceBounds(next);
     }
 
     private boolean isWatched() {

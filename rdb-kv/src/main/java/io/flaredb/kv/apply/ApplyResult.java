@@ -16,4 +16,10 @@ public sealed interface ApplyResult {
 
     /** The write is invalid and had no effect. Every replica rejects it for the same reason. */
     record Rejected(String reason) implements ApplyResult {}
+
+    /**
+     * The entry was proposed for another range of the region. It had no effect and left no
+     * deduplication record, so its commands can be retried with a new route.
+     */
+    record WrongRange() implements ApplyResult {}
 }

@@ -6,7 +6,6 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.storage.RawEntry;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasBatchOutcome;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasStep;
@@ -29,23 +28,17 @@ final class CommandExecutor {
 
     private final StorageBatch batch;
     private final LeaseExecutor leases;
-    private final RegionId region;
-    private final KeyRange regionRange;
+
     private final @Nullable List<KvChange> changes;
 
     /**
      * @param changes receives the changes in order; null if they are not needed
      */
-    CommandExecutor(
-            StorageBatch batch,
-            LeaseExecutor leases,
-            RegionId region,
-            KeyRange regionRange,
-            @Nullable List<KvChange> changes) {
+    CommandExecutor(StorageBatch batch, LeaseExecutor leases, @Nullable List<KvChange> changes) {
+
         this.batch = batch;
         this.leases = leases;
-        this.region = region;
-        this.regionRange = regionRange;
+
         this.changes = changes;
     }
 
@@ -73,7 +66,7 @@ final class CommandExecutor {
                 yield WRITTEN;
             }
             case Command.RawDeleteRange(KeyRange range) -> {
-                batch.deleteRange(checkInRegion(range));
+                batch.deleteRange(range);
                 yield WRITTEN;
             }
             case Command.CasPut(Bytes key, Bytes value, ExpiryChange expiry) -> {
@@ -103,7 +96,7 @@ final class CommandExecutor {
             }
             case Command.CasBatch(List<CasStep> steps) -> executeCasBatch(index, steps);
             case Command.CasDeleteRange(KeyRange range) -> {
-                emitDeleteRange(index, checkInRegion(range));
+                emitDeleteRange(index, range);
                 batch.deleteRangeVersioned(range);
                 yield WRITTEN;
             }
@@ -184,16 +177,6 @@ final class CommandExecutor {
             }
         }
         return new CommandResult.BatchSwapped(outcome.versions());
-    }
-
-    /** Regions share column families, so a wider range would delete another region's keys. */
-    private KeyRange checkInRegion(KeyRange range) {
-        if (!range.isEmpty() && !range.intersect(regionRange).equals(range)) {
-            throw new IllegalArgumentException(
-                    "range [%s, %s) is not within region %s; split it at the region boundaries"
-                            .formatted(range.startInclusive(), range.endExclusive(), region));
-        }
-        return range;
     }
 
     private static CommandResult toResult(CasOutcome outcome) {

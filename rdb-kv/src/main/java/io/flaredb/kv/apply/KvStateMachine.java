@@ -1,7 +1,6 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
@@ -12,6 +11,7 @@ import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.Canonicalizer;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -49,11 +49,14 @@ public final class KvStateMachine {
 
     /**
      * Handles the entries whose effects lie outside the key-value data, on the apply thread. These
-     * entries do not advance the applied index, so they may be replayed after a restart.
+     * entries may be replayed after a restart.
      */
     public interface AdminHandler {
         /** Handles {@link RaftCommand.UpdateRegion}. Must be idempotent and durable on return. */
         void updateRegion(Bytes descriptor);
+
+        /** Called after {@link RaftCommand.ChangeRange} is committed, and before the next entry. */
+        default void onRangeChanged() {}
 
         /**
          * Handles {@link RaftCommand.ComputeHash}. During the call, storage reflects exactly the
@@ -66,7 +69,7 @@ public final class KvStateMachine {
 
     private final ReplicaStorage storage;
     private final RegionId region;
-    private final KeyRange range;
+    private final RegionBounds initialBounds;
     private final SessionStore sessions;
     private final LeaseCounts leaseCounts;
     private final @Nullable ApplyObserver observer;
@@ -75,18 +78,19 @@ public final class KvStateMachine {
     /**
      * Creates the state machine of a replica. A region must have only one at a time.
      *
+     * @param initialBounds the bounds at the start of the log
      * @param observer null to collect no changes
      */
     public KvStateMachine(
             ReplicaStorage storage,
             RegionId region,
-            KeyRange range,
+            RegionBounds initialBounds,
             @Nullable ApplyObserver observer) {
         this.storage = storage;
         this.region = region;
-        this.range = range;
+        this.initialBounds = initialBounds;
         this.sessions = new SessionStore(storage, region);
-        this.leaseCounts = new LeaseCounts(storage, region, range);
+        this.leaseCounts = new LeaseCounts(storage, region, () -> bounds().range());
         this.observer = observer;
     }
 
@@ -94,8 +98,10 @@ public final class KvStateMachine {
         return region;
     }
 
-    public KeyRange range() {
-        return range;
+    /** Returns the range and the epoch version at the applied index. Any thread. */
+    public RegionBounds bounds() {
+        RegionBounds applied = storage.applyState(region).bounds();
+        return applied.version() == 0 ? initialBounds : applied;
     }
 
     /** Reports the lease and expiry changes of later batches to an observer. Any thread. */
@@ -128,8 +134,7 @@ public final class KvStateMachine {
     public ApplyBatch newBatch() {
         return new ApplyBatch(
                 storage.newBatch(region),
-                region,
-                range,
+                bounds(),
                 sessions,
                 leaseCounts,
                 observer,
@@ -159,6 +164,7 @@ public final class KvStateMachine {
             AdminHandler admin,
             ConflictValueBudget budget,
             List<ApplyResult> results) {
+        RegionBounds bounds = bounds();
         try (ApplyBatch batch = newBatch()) {
             while (entries.hasNext()) {
                 CommittedEntry entry = entries.next();
@@ -167,9 +173,16 @@ public final class KvStateMachine {
                     batch.advanceRegionTime(stamped.timeMillis());
                     unstamped = stamped.command();
                 }
-                switch (unstamped) {
-                    case RaftCommand.Stamped _ ->
-                            throw new IllegalArgumentException("an entry is stamped twice");
+                if (!unstamped.isValidIn(bounds)) {
+                    batch.beginEntry(entry.index());
+                    results.add(new ApplyResult.WrongRange());
+                    continue;
+                }
+                switch (unstamped instanceof RaftCommand.InEpoch(_, var inner)
+                        ? inner
+                        : unstamped) {
+                    case RaftCommand.Stamped _, RaftCommand.InEpoch _ ->
+                            throw new IllegalArgumentException("an entry is wrapped twice");
                     case RaftCommand.ClientCommand command ->
                             results.add(
                                     applyCommand(batch.beginEntry(entry.index()), command, budget));
@@ -213,9 +226,18 @@ public final class KvStateMachine {
                         return;
                     }
                     case RaftCommand.RenewVersions(var keys) -> {
-                        results.add(renewVersions(batch.beginEntry(entry.index()), keys));
+                        List<Bytes> owned = keys.stream().filter(bounds.range()::contains).toList();
+                        results.add(renewVersions(batch.beginEntry(entry.index()), owned));
                         // The entry is small, but the values that it rewrites may be large.
                         batch.commit();
+                        return;
+                    }
+                    case RaftCommand.ChangeRange(RegionBounds next) -> {
+                        batch.beginEntry(entry.index()).changeRange(next);
+                        batch.commit();
+                        leaseCounts.invalidate();
+                        admin.onRangeChanged();
+                        results.add(DONE);
                         return;
                     }
                     case RaftCommand.UpdateRegion(Bytes descriptor) -> {

@@ -6,6 +6,7 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
+import java.nio.ByteBuffer;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -37,14 +38,60 @@ public sealed interface Command {
         };
     }
 
+    /**
+     * Returns the individual keys that this command accesses, or the IDs of the leases that it
+     * changes.
+     */
+    default List<Bytes> keys() {
+        return switch (this) {
+            case SingleKey single -> List.of(single.key());
+            case RawPutAll(var entries) -> entries.stream().map(RawEntry::key).toList();
+            case CasBatch(var steps) -> steps.stream().map(CasStep::key).toList();
+            case GrantLease grant ->
+                    List.of(
+                            Bytes.wrap(
+                                    ByteBuffer.allocate(Long.BYTES)
+                                            .putLong(grant.idPrefix())
+                                            .array()));
+            case RenewLeases renew -> renew.leaseIds();
+            case RevokeLease revoke -> List.of(revoke.leaseId());
+            case ExpireLeases expire -> expire.leaseIds();
+            case RangeCommand _, RejectEndedLease _ -> List.of();
+        };
+    }
+
+    /** Returns whether a region's range contains everything that this command accesses. */
+    default boolean isWithin(KeyRange region) {
+        return keys().stream().allMatch(region::contains);
+    }
+
+    /** A command that accesses one key. */
+    sealed interface SingleKey extends Command {
+        Bytes key();
+
+        @Override
+        default boolean isWithin(KeyRange region) {
+            return region.contains(key());
+        }
+    }
+
+    /** A command that accesses every key in a range. */
+    sealed interface RangeCommand extends Command {
+        KeyRange range();
+
+        @Override
+        default boolean isWithin(KeyRange region) {
+            return range().isEmpty() || range().intersect(region).equals(range());
+        }
+    }
+
     /** Returns the leases to which this command attaches keys. */
     default Set<Bytes> attachedLeases() {
         return Set.of();
     }
 
     /** A write of one CAS key's value. */
-    sealed interface CasWrite extends Command {
-        Bytes key();
+    sealed interface CasWrite extends SingleKey {
 
         ExpiryChange expiry();
 
@@ -67,10 +114,10 @@ public sealed interface Command {
     }
 
     /** Writes a raw key. The result is {@link CommandResult.Written}. */
-    record RawPut(Bytes key, Bytes value) implements Command {}
+    record RawPut(Bytes key, Bytes value) implements SingleKey {}
 
     /** Deletes a raw key if it exists. The result is {@link CommandResult.Written}. */
-    record RawDelete(Bytes key) implements Command {}
+    record RawDelete(Bytes key) implements SingleKey {}
 
     /**
      * Writes raw keys atomically. If a key occurs twice, its last value wins. The result is {@link
@@ -87,7 +134,7 @@ public sealed interface Command {
      *
      * @param range must lie within the region
      */
-    record RawDeleteRange(KeyRange range) implements Command {}
+    record RawDeleteRange(KeyRange range) implements RangeCommand {}
 
     /**
      * Writes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
@@ -128,7 +175,7 @@ public sealed interface Command {
      * Deletes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
      * with version 0, or {@link CommandResult.Conflict}.
      */
-    record CompareAndDelete(Bytes key, long expectedVersion) implements Command {}
+    record CompareAndDelete(Bytes key, long expectedVersion) implements SingleKey {}
 
     /**
      * Executes all steps if every key has its expected version, and none otherwise. The result is
@@ -171,7 +218,7 @@ public sealed interface Command {
      *
      * @param range must lie within the region
      */
-    record CasDeleteRange(KeyRange range) implements Command {}
+    record CasDeleteRange(KeyRange range) implements RangeCommand {}
 
     /**
      * Takes the place of a write that names a lease that has ended. It changes nothing, and its

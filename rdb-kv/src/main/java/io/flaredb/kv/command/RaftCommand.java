@@ -2,6 +2,7 @@ package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.meta.RegionBounds;
 import java.util.List;
 
 /**
@@ -18,6 +19,7 @@ public sealed interface RaftCommand {
             case Write(Command command) -> command.addsData();
             case IdempotentWrite write -> write.command().addsData();
             case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
+            case InEpoch(_, RaftCommand command) -> command.addsData();
             case Stamped(_, RaftCommand command) -> command.addsData();
             case Tick _,
                     Expire _,
@@ -25,6 +27,7 @@ public sealed interface RaftCommand {
                     ResolveWrite _,
                     ExpireSessions _,
                     UpdateRegion _,
+                    ChangeRange _,
                     ComputeHash _,
                     MarkWatched _,
                     RaiseVersionBase _,
@@ -50,12 +53,14 @@ public sealed interface RaftCommand {
                 }
                 yield false;
             }
+            case InEpoch(_, RaftCommand command) -> command.needsStamp();
             case Tick _, Expire _ -> true;
             case Stamped _,
                     ExpireAttached _,
                     ResolveWrite _,
                     ExpireSessions _,
                     UpdateRegion _,
+                    ChangeRange _,
                     ComputeHash _,
                     MarkWatched _,
                     RaiseVersionBase _,
@@ -64,6 +69,57 @@ public sealed interface RaftCommand {
                     false;
         };
     }
+
+    /**
+     * Returns whether a region with these bounds may apply this command: it has the epoch version
+     * that the proposer saw, and contains the command's keys.
+     */
+    default boolean isValidIn(RegionBounds bounds) {
+        return switch (this) {
+            case IdempotentWrite write -> write.command().isWithin(bounds.range());
+            case Write(Command command) -> command.isWithin(bounds.range());
+            case InEpoch(long version, RaftCommand command) ->
+                    version == bounds.version() && command.isValidIn(bounds);
+            case Stamped(_, RaftCommand command) -> command.isValidIn(bounds);
+            case Batch(List<ClientCommand> parts) -> {
+                for (int i = 0; i < parts.size(); i++) {
+                    if (!parts.get(i).isValidIn(bounds)) {
+                        yield false;
+                    }
+                }
+                yield true;
+            }
+            case Expire(var keys) -> keys.stream().allMatch(bounds.range()::contains);
+            case ExpireAttached(var attachments) ->
+                    attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
+            case Tick _,
+                    ResolveWrite _,
+                    ExpireSessions _,
+                    UpdateRegion _,
+                    ChangeRange _,
+                    ComputeHash _,
+                    MarkWatched _,
+                    RaiseVersionBase _,
+                    RenewVersions _,
+                    ExpireAllSessions _ ->
+                    true;
+        };
+    }
+
+    /**
+     * Applies a command only if the region still has an epoch version. Checking keys is not enough:
+     * the proposer also used the range to route a resolution, and to decide which leases the state
+     * machine can check.
+     *
+     * @param command neither {@link Stamped} nor another {@code InEpoch}
+     */
+    record InEpoch(long version, RaftCommand command) implements RaftCommand {}
+
+    /**
+     * Sets the region's range, unless it already has this epoch version or a later one. Keys that
+     * leave the range stay in storage for their next owner.
+     */
+    record ChangeRange(RegionBounds bounds) implements RaftCommand {}
 
     /**
      * Advances the region time to {@code timeMillis}, unless it is already later, and then applies
@@ -131,7 +187,7 @@ public sealed interface RaftCommand {
     record ExpireSessions(long beforeMillis) implements RaftCommand {}
 
     /**
-     * Commits the region's metadata after a configuration change.
+     * Commits the region's peers and {@code conf_version} after a configuration change.
      *
      * @param descriptor the serialized region, which is opaque to the state machine
      */
@@ -150,7 +206,8 @@ public sealed interface RaftCommand {
     record RaiseVersionBase(long base) implements RaftCommand {}
 
     /**
-     * Gives CAS keys their next versions without changing their values. Absent keys stay absent.
+     * Gives CAS keys their next versions without changing their values. Skips keys that are absent
+     * or outside the region.
      *
      * @param keys at most {@link #MAX_KEYS} keys
      */

@@ -2,6 +2,7 @@ package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.meta.RegionBounds;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -26,6 +27,8 @@ import java.util.function.Function;
  * expire            [u8 25][u32 count] count x [u16 key size][key]
  * expire attached   [u8 26][u32 count] count x [u16 key size][key][lease ID]
  * stamped           [u8 32][u64 region time ms][any other entry]
+ * in epoch          [u8 33][u64 epoch version][any entry except stamped and in epoch]
+ * change range      [u8 34][bounds, see RegionBounds]
  * mark watched      [u8 44]
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
@@ -48,6 +51,8 @@ public final class RaftCommandCodec {
     private static final byte EXPIRE = 25;
     private static final byte EXPIRE_ATTACHED = 26;
     private static final byte STAMPED = 32;
+    private static final byte IN_EPOCH = 33;
+    private static final byte CHANGE_RANGE = 34;
     private static final byte MARK_WATCHED = 44;
 
     /** The tag, the request ID and the time. */
@@ -94,6 +99,8 @@ public final class RaftCommandCodec {
                     RaftCommand.ExpireAllSessions _ ->
                     1 + Long.BYTES;
             case RaftCommand.RenewVersions(var keys) -> 1 + keysSize(keys);
+            case RaftCommand.InEpoch(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
+            case RaftCommand.ChangeRange(var bounds) -> 1 + bounds.encode().length;
             case RaftCommand.Stamped(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
             case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
         };
@@ -116,6 +123,9 @@ public final class RaftCommandCodec {
                     out.put(EXPIRE_SESSIONS).putLong(beforeMillis);
             case RaftCommand.UpdateRegion(Bytes descriptor) ->
                     out.put(UPDATE_REGION).put(descriptor.unsafeArray());
+            case RaftCommand.InEpoch(long version, RaftCommand command) ->
+                    put(out.put(IN_EPOCH).putLong(version), command);
+            case RaftCommand.ChangeRange(var bounds) -> out.put(CHANGE_RANGE).put(bounds.encode());
             case RaftCommand.Stamped(long timeMillis, RaftCommand command) ->
                     put(out.put(STAMPED).putLong(timeMillis), command);
             case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
@@ -164,12 +174,26 @@ public final class RaftCommandCodec {
         try {
             ByteBuffer in = ByteBuffer.wrap(bytes);
             // Only the outermost command can be stamped.
-            return bytes.length > 0 && bytes[0] == STAMPED
-                    ? new RaftCommand.Stamped(in.position(1).getLong(), decode(in))
-                    : decode(in);
+            return skipTag(in, STAMPED)
+                    ? new RaftCommand.Stamped(in.getLong(), decodeUnstamped(in))
+                    : decodeUnstamped(in);
         } catch (BufferUnderflowException | IllegalArgumentException e) {
             throw new DataCorruptionException("a Raft log entry is truncated or corrupt", e);
         }
+    }
+
+    private static RaftCommand decodeUnstamped(ByteBuffer in) {
+        return skipTag(in, IN_EPOCH)
+                ? new RaftCommand.InEpoch(in.getLong(), decode(in))
+                : decode(in);
+    }
+
+    private static boolean skipTag(ByteBuffer in, byte tag) {
+        boolean matches = in.mark().get() == tag;
+        if (!matches) {
+            in.reset();
+        }
+        return matches;
     }
 
     /** Decodes a command that must fill the buffer. */
@@ -185,6 +209,7 @@ public final class RaftCommandCodec {
         byte tag = in.get();
         return switch (tag) {
             case UPDATE_REGION -> new RaftCommand.UpdateRegion(CommandCodec.getRest(in));
+            case CHANGE_RANGE -> new RaftCommand.ChangeRange(RegionBounds.decode(in));
             case COMPUTE_HASH -> new RaftCommand.ComputeHash(in.getLong());
             case IDEMPOTENT_WRITE ->
                     new RaftCommand.IdempotentWrite(

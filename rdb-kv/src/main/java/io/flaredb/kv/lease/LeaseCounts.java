@@ -5,6 +5,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.Supplier;
 
 /**
  * Counts the leases of a region and of each owner, for the limits of a grant. The counts are loaded
@@ -14,13 +15,13 @@ import java.util.Map;
 public final class LeaseCounts {
     private final ReplicaStorage storage;
     private final RegionId region;
-    private final KeyRange range;
+    private final Supplier<KeyRange> range;
 
     private final Map<String, Integer> byOwner = new HashMap<>(); // guarded by this
     private int total; // guarded by this
     private long generation = -1; // of the data that was counted, or -1; guarded by this
 
-    public LeaseCounts(ReplicaStorage storage, RegionId region, KeyRange range) {
+    public LeaseCounts(ReplicaStorage storage, RegionId region, Supplier<KeyRange> range) {
         this.storage = storage;
         this.region = region;
         this.range = range;
@@ -44,8 +45,8 @@ public final class LeaseCounts {
         byOwner.merge(owner, change, (a, b) -> a + b == 0 ? null : a + b);
     }
 
-    /** Discards the counts, because a batch that changed them was not committed. */
-    synchronized void invalidate() {
+    /** Discards the counts, because the range has changed or a batch was not committed. */
+    public synchronized void invalidate() {
         generation = -1;
     }
 
@@ -54,7 +55,7 @@ public final class LeaseCounts {
         if (generation != current) {
             byOwner.clear();
             storage.forEachLease(
-                    range,
+                    range.get(),
                     entry ->
                             byOwner.merge(
                                     LeaseRecord.decode(entry.value()).owner(), 1, Integer::sum));

@@ -41,8 +41,8 @@ public final class LeaseExecutor {
     /**
      * Executes one command.
      *
-     * @throws IllegalArgumentException if a lease ID is outside the region; the command then has no
-     *     effect
+     * @throws IllegalArgumentException if a new lease ID is outside the region; the command then
+     *     has no effect
      */
     public CommandResult execute(Command.LeaseCommand command) {
         return switch (command) {
@@ -152,7 +152,7 @@ public final class LeaseExecutor {
     }
 
     private CommandResult expire(List<Bytes> leaseIds, Outage lastOutage) {
-        leaseIds.forEach(this::checkInRegion);
+
         long nowMillis = batch.variable(RegionVariable.REGION_TIME);
         for (Bytes leaseId : leaseIds) {
             LeaseRecord lease = find(leaseId);
@@ -170,7 +170,6 @@ public final class LeaseExecutor {
     }
 
     private @Nullable LeaseRecord find(Bytes leaseId) {
-        checkInRegion(leaseId);
         Bytes stored = batch.getLease(leaseId);
         return stored == null ? null : LeaseRecord.decode(stored);
     }

@@ -14,6 +14,7 @@ import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.meta.RegionBounds;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -89,7 +90,7 @@ final class ExpiringWritesTest extends StateMachineFixture {
                 new KvStateMachine.CommittedEntry(
                         engine.appliedIndex(REGION) + 1,
                         new RaftCommand.Stamped(regionTimeMillis, command));
-        return new KvStateMachine(engine.replicas(), REGION, RANGE, null)
+        return new KvStateMachine(engine.replicas(), REGION, new RegionBounds(1, RANGE), null)
                 .apply(List.of(entry), new RecordingAdmin())
                 .getFirst();
     }

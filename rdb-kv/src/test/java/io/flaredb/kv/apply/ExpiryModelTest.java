@@ -21,6 +21,7 @@ import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -70,7 +71,7 @@ final class ExpiryModelTest extends StateMachineFixture {
                 new KvStateMachine(
                         engine.replicas(),
                         REGION,
-                        RANGE,
+                        new RegionBounds(1, RANGE),
                         (_, changes) ->
                                 changes.stream()
                                         .filter(KvChange.Expire.class::isInstance)
@@ -311,7 +312,8 @@ final class ExpiryModelTest extends StateMachineFixture {
         }
 
         void catchUp() {
-            KvStateMachine machine = new KvStateMachine(store.replicas(), REGION, RANGE, null);
+            KvStateMachine machine =
+                    new KvStateMachine(store.replicas(), REGION, new RegionBounds(1, RANGE), null);
             for (var entry : log.subList((int) store.appliedIndex(REGION), log.size())) {
                 machine.apply(List.of(entry), new RecordingAdmin());
                 if (random.nextInt(300) == 0) {

@@ -14,6 +14,7 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.meta.RegionBounds;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -38,7 +39,7 @@ final class KvStateMachineTest extends StateMachineFixture {
                 new KvStateMachine(
                         engine.replicas(),
                         REGION,
-                        RANGE,
+                        new RegionBounds(1, RANGE),
                         (state, applied) -> {
                             assertThat(engine.applyState(REGION)).isEqualTo(state);
                             changes.addAll(applied);
@@ -228,7 +229,7 @@ final class KvStateMachineTest extends StateMachineFixture {
                         write(new Command.RawDeleteRange(new KeyRange(A, Bytes.EMPTY))),
                         write(new Command.CasDeleteRange(new KeyRange(Bytes.EMPTY, B))));
 
-        assertThat(results).hasOnlyElementsOfType(ApplyResult.Rejected.class);
+        assertThat(results).hasOnlyElementsOfType(ApplyResult.WrongRange.class);
         assertThat(engine.get(A)).isEqualTo(VALUE);
         assertThat(engine.getVersioned(A)).isNotNull();
     }

@@ -14,6 +14,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.meta.RegionBounds;
 import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -205,7 +206,10 @@ class LeaseCommandsTest extends StateMachineFixture {
         Bytes boundary = Bytes.wrap(ByteBuffer.allocate(9).putLong(42).array());
         KvStateMachine machine =
                 new KvStateMachine(
-                        engine.replicas(), REGION, new KeyRange(Bytes.EMPTY, boundary), null);
+                        engine.replicas(),
+                        REGION,
+                        new RegionBounds(1, new KeyRange(Bytes.EMPTY, boundary)),
+                        null);
         try (ApplyBatch batch = machine.newBatch()) {
             assertThatThrownBy(() -> batch.apply(grantTo("alice")))
                     .hasMessageContaining("outside the region");

@@ -5,6 +5,7 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -82,7 +83,7 @@ final class RegionHeartbeatHandler {
     private RegionRoute withRegion(RegionRoute known, ClusterState state) {
         Region region = heartbeat.getRegion();
         RegionEpoch knownEpoch = known.getRegion().getEpoch();
-        if (isStale(region.getEpoch(), knownEpoch)) {
+        if (RegionEpochs.isStale(region, known.getRegion())) {
             return known;
         }
         if (region.getEpoch().equals(knownEpoch)) {
@@ -112,11 +113,6 @@ final class RegionHeartbeatHandler {
                 .setLeader(heartbeat.getLeader())
                 .setTerm(heartbeat.getTerm())
                 .build();
-    }
-
-    private static boolean isStale(RegionEpoch epoch, RegionEpoch known) {
-        return Long.compareUnsigned(epoch.getVersion(), known.getVersion()) < 0
-                || Long.compareUnsigned(epoch.getConfVersion(), known.getConfVersion()) < 0;
     }
 
     private static void checkSame(Region region, Region known) {

@@ -10,6 +10,7 @@ import io.flaredb.pd.metadata.RecoveryState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -39,7 +40,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
-import java.util.function.BinaryOperator;
 import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
@@ -66,12 +66,6 @@ final class RebuildPlan {
             Comparator.comparingLong(PdCheckpoint::getGeneration)
                     .thenComparingLong(PdCheckpoint::getNextStoreId)
                     .thenComparing(PdCheckpoint::getTimestampBound, Long::compareUnsigned);
-
-    private static final Comparator<Region> BY_EPOCH =
-            Comparator.comparing(
-                    Region::getEpoch,
-                    Comparator.comparingLong(RegionEpoch::getVersion)
-                            .thenComparingLong(RegionEpoch::getConfVersion));
 
     private final long clusterId;
     private final Map<Long, StoreReport> reports = new TreeMap<>();
@@ -216,8 +210,7 @@ final class RebuildPlan {
         Map<Long, Region> byId = new HashMap<>();
         for (StoreReport report : reports.values()) {
             report.getRegionsList()
-                    .forEach(region ->
-                            byId.merge(region.getId(), region, BinaryOperator.maxBy(BY_EPOCH)));
+                    .forEach(region -> byId.merge(region.getId(), region, RegionEpochs::newest));
         }
         return byId.values().stream()
                 .sorted(

@@ -4,6 +4,7 @@ import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
@@ -95,7 +96,8 @@ final class RecoveryPlanner {
     /** Returns whether the recovered region has reported its new descriptor. */
     static boolean isFinished(RegionRecovery recovery, ClusterState state) {
         RegionRoute route = state.findRoute(recovery.getRegion());
-        return route == null || confVersion(route.getRegion()) >= confVersion(recovery.getRegion());
+        return route == null
+                || RegionEpochs.comparePeers(route.getRegion(), recovery.getRegion()) >= 0;
     }
 
     private boolean canFinish(RegionRecovery recovery, List<ReplicaState> replicas) {

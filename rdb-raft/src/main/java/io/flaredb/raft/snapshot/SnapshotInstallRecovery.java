@@ -128,7 +128,8 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
             }
             receiver.join();
             ReceivedSnapshot fetched = receiver.getReader();
-            if (fetched != null) {
+            // An older range may include keys that now belong to another replica on this store.
+            if (fetched != null && !hasOlderRange(fetched)) {
                 fetched.install(replicas, region, machine);
                 return true;
             }
@@ -136,9 +137,13 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
                     "region {}: failed to fetch a snapshot from peer {}: {}",
                     region,
                     member,
-                    receiver.getErrorMsg());
+                    fetched == null ? receiver.getErrorMsg() : "its key range is outdated");
         }
         return false;
+    }
+
+    private boolean hasOlderRange(ReceivedSnapshot fetched) {
+        return replicas.applyState(region).bounds().isNewerThan(fetched.applyState().bounds());
     }
 
     /** Returns the lowest snapshot index that leaves no gap before the existing log. */

@@ -13,6 +13,7 @@ import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariables;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.stub.ClientCallStreamObserver;
@@ -114,8 +115,7 @@ final class SnapshotReceiver extends SnapshotCopier
     }
 
     private void onHeader(RegionHeader received) throws IOException {
-        // Fail the transfer now if this release cannot store one of the variables.
-        var _ = RegionVariables.ofCodes(received.getVariablesMap());
+        var _ = applyStateOf(received); // fails the transfer now if the state is invalid
         if (header != null) {
             throw new IOException("received a second snapshot header");
         }
@@ -127,6 +127,18 @@ final class SnapshotReceiver extends SnapshotCopier
         synchronized (this) {
             appliedIndex = received.getAppliedIndex();
         }
+    }
+
+    private static ApplyState applyStateOf(RegionHeader header) {
+        return new ApplyState(
+                header.getAppliedIndex(),
+                header.getVersionFloor(),
+                header.getHighestVersion(),
+                header.getVersionBase(),
+                RegionVariables.ofCodes(header.getVariablesMap()),
+                header.getBounds().isEmpty()
+                        ? RegionBounds.NONE
+                        : RegionBounds.decode(header.getBounds().asReadOnlyByteBuffer()));
     }
 
     private void cancelCall(String reason, @Nullable Throwable cause) {
@@ -262,14 +274,7 @@ final class SnapshotReceiver extends SnapshotCopier
         return new ReceivedSnapshot(
                 new SnapshotLocation(
                         from, meta == null ? MetadataSnapshot.parse(encodedMeta) : meta),
-                new SnapshotFiles(
-                        new ApplyState(
-                                receivedHeader.getAppliedIndex(),
-                                receivedHeader.getVersionFloor(),
-                                receivedHeader.getHighestVersion(),
-                                receivedHeader.getVersionBase(),
-                                RegionVariables.ofCodes(receivedHeader.getVariablesMap())),
-                        files),
+                new SnapshotFiles(applyStateOf(receivedHeader), files),
                 receivedHeader.getDescription().toByteArray(),
                 Objects.requireNonNull(directory));
     }

@@ -15,6 +15,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -194,31 +195,25 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                 transfer.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
                 return;
             }
+            ApplyState state = snapshotFiles.applyState();
             long historyBytes = sizeBytes(snapshotFiles.of(ColumnFamily.HISTORY));
             long totalBytes =
                     sizeBytes(
                             snapshotFiles.files().values().stream().flatMap(List::stream).toList());
-            transfer.send(
-                    FetchRegionResponse.newBuilder()
-                            .setHeader(
-                                    RegionHeader.newBuilder()
-                                            .setAppliedIndex(
-                                                    snapshotFiles.applyState().appliedIndex())
-                                            .setVersionFloor(
-                                                    snapshotFiles.applyState().versionFloor())
-                                            .setHighestVersion(
-                                                    snapshotFiles.applyState().highestVersion())
-                                            .setVersionBase(
-                                                    snapshotFiles.applyState().versionBase())
-                                            .putAllVariables(
-                                                    snapshotFiles.applyState().variables().byCode())
-                                            .setSizeBytes(totalBytes - historyBytes)
-                                            .setHistoryBytes(historyBytes)
-                                            .setSnapshot(ByteString.copyFrom(encodedMeta))
-                                            .setDescription(
-                                                    ByteString.copyFrom(
-                                                            group.machine().snapshotMetadata())))
-                            .build());
+            RegionHeader.Builder header =
+                    RegionHeader.newBuilder()
+                            .setAppliedIndex(state.appliedIndex())
+                            .setVersionFloor(state.versionFloor())
+                            .setHighestVersion(state.highestVersion())
+                            .setVersionBase(state.versionBase())
+                            .putAllVariables(state.variables().byCode())
+                            .setBounds(ByteString.copyFrom(state.bounds().encode()))
+                            .setSizeBytes(totalBytes - historyBytes)
+                            .setHistoryBytes(historyBytes)
+                            .setSnapshot(ByteString.copyFrom(encodedMeta))
+                            .setDescription(
+                                    ByteString.copyFrom(group.machine().snapshotMetadata()));
+            transfer.send(FetchRegionResponse.newBuilder().setHeader(header).build());
             for (ColumnFamily family : ColumnFamily.replicated()) {
                 transfer.sendFiles(family, snapshotFiles.of(family));
                 if (family == ColumnFamily.replicated().getFirst()) {

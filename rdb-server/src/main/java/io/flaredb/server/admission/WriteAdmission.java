@@ -37,7 +37,7 @@ public final class WriteAdmission {
 
     /**
      * Proposes a client command. Never blocks. The caller must have checked that the region
-     * contains the command's keys.
+     * contains the command's keys at {@code epochVersion}.
      *
      * @param executor submits the proposal and completes the future. Commands that are queued
      *     before it runs share one log entry.
@@ -53,6 +53,7 @@ public final class WriteAdmission {
     public <R> CompletableFuture<R> propose(
             RegionPeer region,
             RaftCommand.ClientCommand command,
+            long epochVersion,
             Executor executor,
             @Nullable Duration remaining,
             Function<ApplyResult, R> toResult) {
@@ -68,7 +69,8 @@ public final class WriteAdmission {
                         : proposal ->
                                 throttle.submit(
                                         region.descriptor(), sizeBytes, remaining, proposal);
-        return region.propose(command, executor, gate, () -> reserved.release(sizeBytes), toResult);
+        return region.propose(
+                command, epochVersion, executor, gate, () -> reserved.release(sizeBytes), toResult);
     }
 
     /** Lets only commands that add no data use the reserved disk space. */

@@ -41,10 +41,16 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         /** Returns the peers in the current metadata. Any thread. */
         List<RaftPeer> peers();
 
-        /** Adopts {@code next} if its epoch follows the current one. Apply thread only. */
+        /** Publishes the range that the state machine has applied. Apply thread only. */
+        void publishBounds();
+
+        /**
+         * Adopts the peers of {@code next} if its {@code conf_version} follows the current one.
+         * Apply thread only.
+         */
         void applyDescriptor(Region next);
 
-        /** Adopts the metadata of an installed snapshot if it is newer than the current one. */
+        /** Adopts the range of an installed snapshot, and its peers if they are newer. */
         void installDescriptor(byte[] descriptor);
     }
 
@@ -116,7 +122,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     @Override
     public KeyRange range() {
-        return kv.range();
+        return kv.bounds().range();
     }
 
     @Override
@@ -136,6 +142,11 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     }
 
     private final class StoreAdminHandler implements KvStateMachine.AdminHandler {
+        @Override
+        public void onRangeChanged() {
+            descriptorHolder.publishBounds();
+        }
+
         @Override
         public void updateRegion(Bytes descriptor) {
             try {
@@ -159,7 +170,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
                     checkId,
                     index,
                     Long.compareUnsigned(index, lastIndexAtStart) > 0
-                            ? worker.start(kv.region(), kv.range())
+                            ? worker.start(kv.region(), range())
                             : CompletableFuture.failedFuture(
                                     new ConsistencyCheckException(
                                             "the replica was started after the check")));

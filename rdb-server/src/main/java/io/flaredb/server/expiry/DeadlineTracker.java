@@ -3,6 +3,7 @@ package io.flaredb.server.expiry;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;
 import java.util.concurrent.Executor;
@@ -13,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks one kind of deadline in one region during one term of this store's leadership, and
- * proposes the expiry of those that have passed. The scheduler's thread calls all methods.
+ * Tracks one kind of deadline in one region during one {@link LeaderTenure}, and proposes the
+ * expiry of those that have passed. The scheduler's thread calls all methods.
  */
 final class DeadlineTracker implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(DeadlineTracker.class);
@@ -31,6 +32,7 @@ final class DeadlineTracker implements AutoCloseable {
     private static final long RETRY_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
     private static final int SCAN_PAGE_ENTRIES = 8_192;
 
+    private final LeaderTenure tenure;
     private final RegionPeer region;
     private final DeadlineSource source;
     private final ExpiryMetrics metrics;
@@ -46,8 +48,9 @@ final class DeadlineTracker implements AutoCloseable {
      * @param wakeUp makes the scheduler call {@link #expireDue} again without delay
      */
     DeadlineTracker(
-            RegionPeer region, DeadlineSource source, ExpiryMetrics metrics, Runnable wakeUp) {
-        this.region = region;
+            LeaderTenure tenure, DeadlineSource source, ExpiryMetrics metrics, Runnable wakeUp) {
+        this.tenure = tenure;
+        this.region = tenure.peer();
         this.source = source;
         this.metrics = metrics;
         this.wakeUp = wakeUp;
@@ -81,7 +84,7 @@ final class DeadlineTracker implements AutoCloseable {
     }
 
     private void scan() {
-        KeyRange rest = region.range();
+        KeyRange rest = tenure.range();
         while (!closed) {
             Bytes next = source.scan(rest, SCAN_PAGE_ENTRIES, queue::offer);
             if (next == null) {
@@ -113,7 +116,7 @@ final class DeadlineTracker implements AutoCloseable {
             return;
         }
         inFlight.incrementAndGet();
-        region.propose(command)
+        tenure.propose(command)
                 .whenComplete((applied, failure) -> {
                     inFlight.decrementAndGet();
                     if (failure != null) {

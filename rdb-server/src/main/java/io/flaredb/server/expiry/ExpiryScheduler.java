@@ -4,10 +4,10 @@ import com.google.common.annotations.VisibleForTesting;
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
@@ -78,13 +78,13 @@ public final class ExpiryScheduler implements AutoCloseable {
 
     /** A region that this store leads and that has used region time. */
     private static final class LedRegion {
-        final long term;
+        final LeaderTenure tenure;
         final List<DeadlineTracker> trackers; // one per source
         CompletableFuture<?> tick = CompletableFuture.completedFuture(null);
         long tickStartNanos;
 
-        LedRegion(long term, List<DeadlineTracker> trackers) {
-            this.term = term;
+        LedRegion(LeaderTenure tenure, List<DeadlineTracker> trackers) {
+            this.tenure = tenure;
             this.trackers = trackers;
         }
 
@@ -179,24 +179,21 @@ public final class ExpiryScheduler implements AutoCloseable {
 
     private void followLeadership() {
         led.forEach((region, state) -> {
-            GroupState current = region.state();
-            if (current.role() != GroupState.Role.LEADER || current.term() != state.term) {
+            if (!state.tenure.isCurrent()) {
                 release(region);
             }
         });
         for (RegionPeer region : regions.all()) {
-            GroupState current = region.state();
-            if (current.role() == GroupState.Role.LEADER
-                    && !led.containsKey(region)
-                    && loggedMillis(region) != 0) {
+            LeaderTenure current = region.tenure();
+            if (current != null && !led.containsKey(region) && loggedMillis(region) != 0) {
                 region.clock().beginTerm(current.term());
                 List<DeadlineTracker> trackers = new ArrayList<>();
                 for (int i = 0; i < sources.size(); i++) {
                     trackers.add(
                             new DeadlineTracker(
-                                    region, sources.get(i), metrics.get(i), this::wakeUp));
+                                    current, sources.get(i), metrics.get(i), this::wakeUp));
                 }
-                led.put(region, new LedRegion(current.term(), trackers));
+                led.put(region, new LedRegion(current, trackers));
             }
         }
     }

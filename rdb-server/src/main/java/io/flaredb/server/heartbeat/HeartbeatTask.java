@@ -2,6 +2,7 @@ package io.flaredb.server.heartbeat;
 
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
@@ -399,10 +400,7 @@ public final class HeartbeatTask implements Runnable {
         if (fromPd == null) {
             return;
         }
-        int order =
-                Long.compareUnsigned(
-                        fromPd.getEpoch().getConfVersion(),
-                        peer.descriptor().getEpoch().getConfVersion());
+        int order = RegionEpochs.comparePeers(fromPd, peer.descriptor());
         if (fromPd.getPeersList().contains(peer.self())) {
             if (order > 0) {
                 peer.setPdDescriptor(fromPd);

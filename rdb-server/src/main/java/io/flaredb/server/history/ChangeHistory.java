@@ -23,9 +23,12 @@ public final class ChangeHistory implements ApplyObserver {
      *     that a recovery has replaced
      * @param position the position after the last applied log entry
      */
-    public record Head(long versionBase, HistoryPosition position) {
+    public record Head(long versionBase, long epochVersion, HistoryPosition position) {
         private static Head of(ApplyState state) {
-            return new Head(state.versionBase(), HistoryPosition.afterEntry(state.appliedIndex()));
+            return new Head(
+                    state.versionBase(),
+                    state.bounds().version(),
+                    HistoryPosition.afterEntry(state.appliedIndex()));
         }
     }
 

@@ -7,10 +7,10 @@ import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.ExpireAttached.Attachment;
 import io.flaredb.proto.kv.LeaseStatus;
-import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.server.lease.AttachmentIndex.LeaseKeys;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -38,7 +38,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Deletes the keys of ended leases from one region, during one term of its leader. Thread-safe.
+ * Deletes the keys of ended leases from one region, during one {@link LeaderTenure}. Thread-safe.
  *
  * <p>The cleaner checks each lease when its reported remaining time is over, and at least every 10
  * seconds. A virtual thread loads the index and proposes the deletions. It runs only while the
@@ -62,7 +62,7 @@ final class AttachmentCleaner {
 
     private final StorageEngine engine;
     private final RegionPeer region;
-    private final long term;
+    private final LeaderTenure tenure;
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
     private final long startNanos = System.nanoTime();
@@ -81,15 +81,14 @@ final class AttachmentCleaner {
 
     AttachmentCleaner(
             StorageEngine engine,
-            RegionPeer region,
-            long term,
+            LeaderTenure tenure,
             LeaseLookup lookup,
             Semaphore budgetBytes,
             Consumer<Throwable> onCorruption) {
         this.onCorruption = onCorruption;
         this.engine = engine;
-        this.region = region;
-        this.term = term;
+        this.region = tenure.peer();
+        this.tenure = tenure;
         this.lookup = lookup;
         this.index = new AttachmentIndex(budgetBytes);
     }
@@ -102,10 +101,8 @@ final class AttachmentCleaner {
         }
     }
 
-    /** Returns whether the replica still leads in this cleaner's term. */
-    boolean isCurrent() {
-        GroupState state = region.state();
-        return state.role() == GroupState.Role.LEADER && state.term() == term;
+    LeaderTenure tenure() {
+        return tenure;
     }
 
     /** Follows the committed changes of the region's expiry index. */
@@ -135,7 +132,7 @@ final class AttachmentCleaner {
     @CanIgnoreReturnValue
     synchronized CompletableFuture<Void> onEnded(Bytes leaseId) {
         if (closed) {
-            return CompletableFuture.failedFuture(notLeader());
+            return CompletableFuture.failedFuture(tenure.endedError());
         }
         if (!index.contains(leaseId)) {
             return deletionInFlight(leaseId);
@@ -182,8 +179,8 @@ final class AttachmentCleaner {
             queued.clear();
             notifyAll();
         }
-        loaded.completeExceptionally(notLeader());
-        waiting.forEach(each -> each.completeExceptionally(notLeader()));
+        loaded.completeExceptionally(tenure.endedError());
+        waiting.forEach(each -> each.completeExceptionally(tenure.endedError()));
     }
 
     private CompletableFuture<Void> deletionInFlight(Bytes leaseId) {
@@ -206,14 +203,9 @@ final class AttachmentCleaner {
         }
     }
 
-    private boolean hasWork() {
-        if (!isCurrent()) {
-            close();
-        }
-        synchronized (this) {
-            running = !closed && !(loaded.isDone() && index.isEmpty() && queued.isEmpty());
-            return running;
-        }
+    private synchronized boolean hasWork() {
+        running = !closed && !(loaded.isDone() && index.isEmpty() && queued.isEmpty());
+        return running;
     }
 
     private synchronized void awaitNextTick() {
@@ -316,7 +308,7 @@ final class AttachmentCleaner {
      */
     private synchronized List<LeaseKeys> takeBatch(Queue<Bytes> remaining) {
         if (closed) {
-            throw notLeader(); // the index no longer has the remaining keys
+            throw tenure.endedError(); // the index no longer has the remaining keys
         }
         List<LeaseKeys> batch = new ArrayList<>();
         int capacity = PAGE_KEYS;
@@ -384,23 +376,21 @@ final class AttachmentCleaner {
                 throw RegionErrors.storeNotWritable(
                         "disk full, and the space reserved for deletes is exhausted");
             }
-            region.propose(command).join();
+            tenure.propose(command).join();
         }
     }
 
     private void scanAttachments(Consumer<List<Attachment>> eachPage) {
-        Bytes start = region.range().startInclusive();
+        Bytes start = tenure.range().startInclusive();
         while (start != null) {
             ScanPage<ExpiryEntry> page =
                     engine.scanExpiries(
-                            new KeyRange(start, region.range().endExclusive()),
+                            new KeyRange(start, tenure.range().endExclusive()),
                             PAGE_KEYS,
                             PAGE_BYTES);
             // Only a follower installs a snapshot, so a page that was read in this term is
             // complete.
-            if (!isCurrent()) {
-                throw notLeader();
-            }
+            tenure.checkIsCurrent();
             List<Attachment> attachments = new ArrayList<>();
             for (ExpiryEntry entry : page.entries()) {
                 if (entry.expiry() instanceof KeyExpiry.Attached(Bytes leaseId)) {
@@ -425,10 +415,6 @@ final class AttachmentCleaner {
 
     private synchronized boolean isClosed() {
         return closed;
-    }
-
-    private RegionException notLeader() {
-        return RegionErrors.notLeader(region, region.state().leader());
     }
 
     /** Only paces the checks, so it need not be the region's clock. */

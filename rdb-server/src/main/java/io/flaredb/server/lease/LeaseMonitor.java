@@ -9,10 +9,10 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.lease.LeaseUpdate;
-import io.flaredb.raft.GroupState;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -132,7 +132,7 @@ public final class LeaseMonitor implements AutoCloseable {
                 () -> cleaners.values().stream().mapToInt(AttachmentCleaner::keyCount).sum());
     }
 
-    /** Follows a replica. Call it when the replica has started and whenever its leader changes. */
+    /** Follows a replica. Call it when the replica has started and whenever its tenure changes. */
     public void onRegionChanged(RegionPeer region) {
         var _ = currentCleaner(region);
     }
@@ -240,12 +240,12 @@ public final class LeaseMonitor implements AutoCloseable {
     private ScanPage<Bytes> attachedKeys(Bytes leaseId, KeyRange range) {
         KeyExpiry attached = new KeyExpiry.Attached(leaseId);
         List<Bytes> indexed =
-                cleaners.entrySet().stream()
+                cleaners.values().stream()
                         .filter(led ->
-                                led.getKey().range().contains(range.startInclusive())
-                                        && led.getValue().isCurrent())
+                                led.tenure().range().contains(range.startInclusive())
+                                        && led.tenure().isCurrent())
                         .findFirst()
-                        .map(led -> led.getValue().keys(leaseId, range, PAGE_KEYS + 1))
+                        .map(led -> led.keys(leaseId, range, PAGE_KEYS + 1))
                         .orElse(null);
         if (indexed != null) {
             return new ScanPage<>(
@@ -264,33 +264,27 @@ public final class LeaseMonitor implements AutoCloseable {
                 page.resumeKey());
     }
 
-    /** Returns the cleaner of a replica's current term, or null unless the replica leads. */
+    /** Returns the cleaner of a replica's tenure, or null unless the replica leads. */
     private synchronized @Nullable AttachmentCleaner currentCleaner(RegionPeer region) {
         if (observed.add(region)) {
             region.stateMachine().addExpiryObserver(new ReplicaObserver(region));
         }
-        AttachmentCleaner current = cleaners.get(region);
-        if (current != null && current.isCurrent()) {
-            return current;
-        }
-        // A removed replica reports no change, so this also covers the other regions.
-        for (var led : List.copyOf(cleaners.entrySet())) {
-            if (!led.getValue().isCurrent() && cleaners.remove(led.getKey(), led.getValue())) {
-                led.getValue().close();
-            }
-        }
-        GroupState state = region.state();
-        if (closed || state.role() != GroupState.Role.LEADER) {
+        LeaderTenure tenure = region.tenure();
+        if (closed || tenure == null) {
             return null;
         }
-        AttachmentCleaner cleaner =
-                new AttachmentCleaner(
-                        engine, region, state.term(), lookup, indexBudgetBytes, onCorruption);
-        AttachmentCleaner replaced = cleaners.put(region, cleaner);
-        cleaner.start();
-        if (replaced != null) {
-            replaced.close();
+        AttachmentCleaner current = cleaners.get(region);
+        if (current != null && current.tenure() == tenure) {
+            return current;
         }
+        AttachmentCleaner cleaner =
+                new AttachmentCleaner(engine, tenure, lookup, indexBudgetBytes, onCorruption);
+        cleaners.put(region, cleaner);
+        tenure.whenEnded(() -> {
+            cleaners.remove(region, cleaner);
+            cleaner.close();
+        });
+        cleaner.start();
         return cleaner;
     }
 

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRecovery;
@@ -117,9 +118,7 @@ public final class RegionRecoverer {
     private boolean isDone(RegionRecovery recovery) {
         Region planned = recovery.getRegion();
         RegionPeer replica = regions.find(new RegionId(planned.getId()));
-        return replica != null
-                && replica.descriptor().getEpoch().getConfVersion()
-                        >= planned.getEpoch().getConfVersion();
+        return replica != null && RegionEpochs.comparePeers(replica.descriptor(), planned) >= 0;
     }
 
     private void tryRecover(RegionRecovery recovery) {
@@ -163,6 +162,8 @@ public final class RegionRecoverer {
         for (List<Bytes> keys : Iterables.partition(doubtful, RaftCommand.RenewVersions.MAX_KEYS)) {
             commands.add(new RaftCommand.RenewVersions(keys));
         }
+        // The surviving log may lack a range change that PD has seen.
+        commands.add(new RaftCommand.ChangeRange(RegionPeer.boundsOf(recovery.getRegion())));
         commands.add(new RaftCommand.ExpireAllSessions(clock.currentTimeMillis()));
         editor.forceSingleVoter(
                 PeerRegistry.raftPeer(recovery.getRegion().getPeers(0)),
@@ -177,6 +178,7 @@ public final class RegionRecoverer {
             case RaftCommand.Batch(var parts) ->
                     parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
             case RaftCommand.Stamped stamped -> casKeysWrittenBy(stamped.command());
+            case RaftCommand.InEpoch inEpoch -> casKeysWrittenBy(inEpoch.command());
             case RaftCommand.RenewVersions(var keys) -> keys.stream();
             case RaftCommand.ResolveWrite _,
                     RaftCommand.Tick _,
@@ -187,6 +189,7 @@ public final class RegionRecoverer {
                     RaftCommand.RaiseVersionBase _,
                     RaftCommand.MarkWatched _,
                     RaftCommand.UpdateRegion _,
+                    RaftCommand.ChangeRange _,
                     RaftCommand.ComputeHash _ ->
                     Stream.empty();
         };

@@ -54,6 +54,7 @@ public final class ConfChangeCoordinator {
     private static final Duration PROGRESS_THRESHOLD = Duration.ofSeconds(20);
 
     private static final Duration BUSY_BACKOFF = Duration.ofMillis(200);
+    private static final int MAX_COMPACTION_ROUNDS = 10;
 
     /** In-flight proposals are applied within milliseconds unless a disk stalls. */
     private static final Duration PROPOSAL_DRAIN_TIMEOUT = Duration.ofMillis(500);
@@ -160,6 +161,7 @@ public final class ConfChangeCoordinator {
                     "region %s has %d replicas, which is the maximum"
                             .formatted(region.id(), before.getPeersCount()));
         }
+        requireSnapshotIfRangeChanged(region);
         region.setJoiningPeer(added); // the new peer's store asks for it
         try {
             createAndAddVoter(region, before, added);
@@ -168,6 +170,24 @@ public final class ConfChangeCoordinator {
         }
         return awaitDescriptorUpdate(
                 region, descriptor -> descriptor.getPeersList().contains(added));
+    }
+
+    /**
+     * A new replica is created with the current range, so it must not replay a log that starts with
+     * another. Once the first entry is compacted, it receives a snapshot instead.
+     */
+    private static void requireSnapshotIfRangeChanged(RegionPeer region) {
+        // A compaction keeps the entries since the previous one, and truncates asynchronously.
+        for (int round = 0; region.epochVersion() > 1 && region.hasCompleteLog(); round++) {
+            if (round == MAX_COMPACTION_ROUNDS) {
+                throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
+            }
+            await(
+                    region,
+                    region.propose(new RaftCommand.ExpireSessions(EXPIRE_NO_SESSIONS)),
+                    DESCRIPTOR_UPDATE_TIMEOUT);
+            await(region, region.group().snapshot(), DESCRIPTOR_UPDATE_TIMEOUT);
+        }
     }
 
     /**

@@ -1,6 +1,7 @@
 package io.flaredb.server.region;
 
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
@@ -162,7 +163,7 @@ public final class MembershipVerifier {
             return null;
         }
         PeerRegistry.checkOmits(reported, peer);
-        if (PeerRegistry.compareConfVersions(reported, replica.descriptor()) < 0) {
+        if (RegionEpochs.comparePeers(reported, replica.descriptor()) < 0) {
             throw new IllegalArgumentException(
                     "conf_version is %d, but the replica of region %s already has %d"
                             .formatted(
@@ -239,7 +240,7 @@ public final class MembershipVerifier {
     private static boolean showsRemoval(GetMembershipResponse view, RegionPeer replica) {
         Region region = view.getRegion();
         Peer self = replica.self();
-        int order = PeerRegistry.compareConfVersions(region, replica.descriptor());
+        int order = RegionEpochs.comparePeers(region, replica.descriptor());
         return region.getId() == replica.id().value()
                 && (order > 0 || (order == 0 && view.getConfirmedLeader()))
                 && !region.getPeersList().contains(self)

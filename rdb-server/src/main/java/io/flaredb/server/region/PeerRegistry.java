@@ -2,6 +2,7 @@ package io.flaredb.server.region;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupListener;
@@ -80,8 +81,8 @@ public final class PeerRegistry {
      * Creates an empty registry.
      *
      * @param host runs the Raft groups
-     * @param onChange called on a replica's apply thread when its leader or configuration changes;
-     *     must not block
+     * @param onChange called on a replica's apply thread when its leader, range or configuration
+     *     changes; must not block
      * @param onFatal called if removing a replica fails or a consistency check detects corruption
      */
     public PeerRegistry(
@@ -259,6 +260,7 @@ public final class PeerRegistry {
             Region descriptor, @Nullable Peer source, Runnable extendLog) {
         checkRunning();
         Peer self = descriptor.getPeers(0);
+        Region stored = descriptor;
         RegionPeer recovered = peer(descriptor, self);
         validate(recovered);
         RegionPeer existing = peers.get(recovered.id());
@@ -269,14 +271,15 @@ public final class PeerRegistry {
             extendLog.run();
         } else if (existing != null && existing.self().equals(source)) {
             stopAndRun(existing, extendLog);
+            stored = existing.toStored(descriptor);
         } else {
             throw new ChangeRejectedException(
                     "this store does not have peer " + Long.toUnsignedString(source.getId()), null);
         }
         FailPoint.RECOVERY_LOGGED.reached();
-        engine.putRegion(recovered.id(), descriptor.toByteArray());
+        engine.putRegion(recovered.id(), stored.toByteArray());
         FailPoint.RECOVERY_STORED.reached();
-        start(recovered);
+        start(peer(stored, self));
     }
 
     /** Stops a replica and edits its log. Restarts the replica if that fails. */
@@ -288,7 +291,7 @@ public final class PeerRegistry {
             }
             edit.run();
         } catch (RuntimeException e) {
-            start(peer(replica.descriptor(), replica.self()));
+            start(peer(replica.toStored(replica.descriptor()), replica.self()));
             throw e;
         }
     }
@@ -315,7 +318,7 @@ public final class PeerRegistry {
 
     private static void checkReplaceable(RegionPeer existing, Region region) {
         boolean member = region.getPeersList().contains(existing.self());
-        boolean older = compareConfVersions(region, existing.descriptor()) < 0;
+        boolean older = RegionEpochs.comparePeers(region, existing.descriptor()) < 0;
         if (member || older || isVoter(existing, region)) {
             throw new IllegalArgumentException(
                     "region %s already has peer %s on this store"
@@ -331,12 +334,7 @@ public final class PeerRegistry {
     private static boolean isVoter(RegionPeer existing, Region region) {
         return !existing.isRemovalConfirmed()
                 && existing.committedVoters().contains(raftPeer(existing.self()))
-                && compareConfVersions(region, existing.descriptor()) <= 0;
-    }
-
-    static int compareConfVersions(Region one, Region other) {
-        return Long.compareUnsigned(
-                one.getEpoch().getConfVersion(), other.getEpoch().getConfVersion());
+                && RegionEpochs.comparePeers(region, existing.descriptor()) <= 0;
     }
 
     /**
@@ -372,6 +370,7 @@ public final class PeerRegistry {
     }
 
     private void start(RegionPeer peer) {
+        peer.publishBounds();
         Region region = peer.descriptor();
         RaftConfiguration initial =
                 region.getEpoch().getConfVersion() == FIRST_CONF_VERSION
@@ -388,7 +387,10 @@ public final class PeerRegistry {
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
-        peer.onStarted(group, () -> runAsync("region-removal", () -> onRemoved(peer)));
+        peer.onStarted(
+                group,
+                () -> runAsync("region-removal", () -> onRemoved(peer)),
+                () -> onChanged(peer));
         group.addListener(
                 new GroupListener() {
                     @Override
@@ -398,15 +400,20 @@ public final class PeerRegistry {
                                 peer.id(),
                                 state.leader() == null ? "unknown" : state.leader(),
                                 state.term());
-                        onChange.accept(peer);
+                        onChanged(peer);
                     }
 
                     @Override
                     public void membersChanged(RaftConfiguration members) {
                         log.debug("region {}: members {}", peer.id(), members.voters());
-                        onChange.accept(peer);
+                        onChanged(peer);
                     }
                 });
+    }
+
+    private void onChanged(RegionPeer peer) {
+        var _ = peer.tenure(); // ends the previous one
+        onChange.accept(peer);
     }
 
     /** Called when the log has removed this peer from the region. */

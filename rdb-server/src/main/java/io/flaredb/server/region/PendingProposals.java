@@ -42,6 +42,9 @@ final class PendingProposals {
                     if (failure != null) {
                         throw RegionErrors.of(region, failure);
                     }
+                    if (applied instanceof ApplyResult.WrongRange) {
+                        throw RegionErrors.epochNotMatch(region.descriptor());
+                    }
                     return toResult.apply(applied);
                 });
     }

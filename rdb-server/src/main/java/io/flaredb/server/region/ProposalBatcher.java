@@ -44,6 +44,7 @@ final class ProposalBatcher {
      */
     private record QueuedCommand(
             RaftCommand.ClientCommand command,
+            long epochVersion,
             Executor origin,
             CompletableFuture<ApplyResult> outcome) {}
 
@@ -62,15 +63,17 @@ final class ProposalBatcher {
     /**
      * Proposes a client command.
      *
+     * @param epochVersion only commands with the same version share an entry
      * @param executor runs the proposal. Commands that are queued before it runs share a batch, so
      *     a direct executor proposes the command immediately.
      * @return completed on {@code executor}, in one task with adjacent commands from the same
      *     executor
      * @throws Error such as a stack overflow in the caller. The command is then not proposed.
      */
-    CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand command, Executor executor) {
+    CompletableFuture<ApplyResult> add(
+            RaftCommand.ClientCommand command, long epochVersion, Executor executor) {
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
-        QueuedCommand added = new QueuedCommand(command, executor, outcome);
+        QueuedCommand added = new QueuedCommand(command, epochVersion, executor, outcome);
         queue.add(added);
         if (!drainScheduled.get() && drainScheduled.compareAndSet(false, true)) {
             try {
@@ -140,7 +143,10 @@ final class ProposalBatcher {
         int bytes = 0;
         for (QueuedCommand next : queue) {
             bytes += RaftCommandCodec.sizeOf(next.command());
-            if (!batch.isEmpty() && (batch.size() == MAX_COMMANDS || bytes > MAX_BYTES)) {
+            if (!batch.isEmpty()
+                    && (batch.size() == MAX_COMMANDS
+                            || bytes > MAX_BYTES
+                            || next.epochVersion() != batch.getFirst().epochVersion())) {
                 break;
             }
             batch.add(next);
@@ -189,11 +195,12 @@ final class ProposalBatcher {
     /** An error, such as running out of memory, fails only this batch. */
     private CompletableFuture<ApplyResult> submit(List<QueuedCommand> batch) {
         try {
-            return group.apply(
+            RaftCommand entry =
                     batch.size() == 1
                             ? batch.get(0).command()
                             : new RaftCommand.Batch(
-                                    batch.stream().map(QueuedCommand::command).toList()));
+                                    batch.stream().map(QueuedCommand::command).toList());
+            return group.apply(new RaftCommand.InEpoch(batch.getFirst().epochVersion(), entry));
         } catch (RuntimeException | Error e) {
             return CompletableFuture.failedFuture(e);
         }

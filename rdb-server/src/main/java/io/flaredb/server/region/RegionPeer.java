@@ -8,6 +8,7 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -25,6 +26,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -34,6 +36,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -43,14 +46,16 @@ import org.jspecify.annotations.Nullable;
 /**
  * This store's replica of a region. Thread-safe.
  *
- * <p>Its key range and peer ID are fixed. Its descriptor is updated through the region's log.
+ * <p>Its peer ID is fixed. Its descriptor has two sources. The range and the epoch version are
+ * applied state: after a crash they go back with the data, and the log restores both. The peers and
+ * {@code conf_version} are synced at once, because they decide whether the replica exists.
  */
 public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
 
     private final StorageEngine engine;
     private final RegionId id;
-    private final KeyRange range;
+    private final RegionBounds initialBounds;
     private final Peer self;
     private final ChangeHistory history;
     private final KvStateMachine stateMachine;
@@ -68,11 +73,14 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
     private final ReadIndexBatcher leaseReadBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
+    private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
+    private volatile RegionBounds bounds; // written before the descriptor
     private volatile Region descriptor;
     private volatile boolean membershipAssumed; // see isMembershipAssumed()
     private volatile boolean removalConfirmed; // see isRemovalConfirmed()
     private volatile boolean removed; // the data is deleted or about to be
     private volatile Runnable onRemoved = () -> {};
+    private volatile Runnable onRangeChanged = () -> {};
     private volatile @Nullable Peer joiningPeer;
     private volatile Region pdDescriptor = Region.getDefaultInstance();
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
@@ -89,7 +97,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     /**
      * Creates a replica without starting it.
      *
-     * @param descriptor may be older than the descriptors of other replicas
+     * @param descriptor as stored; see {@link #toStored}
      * @param self the peer on this store
      * @param limiter shared by all regions of the store
      * @param elapsed shared by all regions of the store
@@ -105,10 +113,11 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         this.engine = engine;
         this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
-        this.range = rangeOf(descriptor);
+        this.initialBounds = boundsOf(descriptor);
+        this.bounds = initialBounds;
         this.self = self;
         this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
-        this.stateMachine = new KvStateMachine(engine.replicas(), id, range, history);
+        this.stateMachine = new KvStateMachine(engine.replicas(), id, initialBounds, history);
         this.clock = new RegionClock(elapsed);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
         this.renewals = new ProposalBatcher(this::proposeToGroup, limiter.withOwnSlots());
@@ -117,6 +126,31 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     /** Returns the key range of a region. */
     public static KeyRange rangeOf(Region region) {
         return new KeyRange(bytes(region.getStartKey()), bytes(region.getEndKey()));
+    }
+
+    /** Returns the key range and the epoch version of a region. */
+    public static RegionBounds boundsOf(Region region) {
+        return new RegionBounds(region.getEpoch().getVersion(), rangeOf(region));
+    }
+
+    /** Replaces the key range and the epoch version of a descriptor, unless there are no bounds. */
+    public static Region withBounds(Region region, RegionBounds bounds) {
+        return bounds.version() == 0
+                ? region
+                : region.toBuilder()
+                        .setStartKey(
+                                ByteString.copyFrom(bounds.range().startInclusive().unsafeArray()))
+                        .setEndKey(ByteString.copyFrom(bounds.range().endExclusive().unsafeArray()))
+                        .setEpoch(region.getEpoch().toBuilder().setVersion(bounds.version()))
+                        .build();
+    }
+
+    /**
+     * Returns a descriptor with the range that this replica was created with. If a crash loses all
+     * applied state, the replay must start with that range, or it would reject acknowledged writes.
+     */
+    Region toStored(Region region) {
+        return withBounds(region, initialBounds);
     }
 
     /** Returns a region's peer on a store, or null if there is none. */
@@ -148,7 +182,39 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     public KeyRange range() {
-        return range;
+        return bounds.range();
+    }
+
+    /** Returns the epoch version, which identifies {@link #range}. */
+    public long epochVersion() {
+        return bounds.version();
+    }
+
+    /** Returns the current tenure, or null unless this replica leads. Ends an outdated one. */
+    public @Nullable LeaderTenure tenure() {
+        LeaderTenure last = tenure.get();
+        if (last != null && last.isCurrent()) {
+            return last;
+        }
+        GroupState state = state();
+        LeaderTenure next =
+                state.role() == GroupState.Role.LEADER
+                        ? new LeaderTenure(this, state, bounds)
+                        : null;
+        if (tenure.compareAndSet(last, next) && last != null) {
+            last.end();
+        }
+        // The state may have changed again, and that change may not have seen the new instance.
+        return last == null && next == null ? null : tenure();
+    }
+
+    /** Returns the current tenure, or throws NotLeader. */
+    public LeaderTenure requireTenure() {
+        LeaderTenure current = tenure();
+        if (current == null) {
+            throw RegionErrors.notLeader(this, state().leader());
+        }
+        return current;
     }
 
     /** Returns the replica's key-value state machine. */
@@ -218,6 +284,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     /**
      * Like {@link #propose(RaftCommand)}, but batches a client command with concurrent ones.
      *
+     * @param epochVersion the version under which the command was validated
      * @param executor runs the proposal; commands that are queued before it runs share a log entry
      * @param gate not used for the retry of a write that is in flight
      * @param onComplete always runs, before the returned future completes
@@ -225,12 +292,14 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      */
     public <R> CompletableFuture<R> propose(
             RaftCommand.ClientCommand entry,
+            long epochVersion,
             Executor executor,
             ProposalGate gate,
             Runnable onComplete,
             Function<ApplyResult, R> toResult) {
         ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
-        Supplier<CompletableFuture<ApplyResult>> proposal = () -> batcher.add(entry, executor);
+        Supplier<CompletableFuture<ApplyResult>> proposal =
+                () -> batcher.add(entry, epochVersion, executor);
         return pendingProposals.add(
                 () -> inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal)),
                 onComplete,
@@ -397,8 +466,11 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * Attaches the started Raft group.
      *
      * @param whenRemoved called when the log removes this peer from the region
+     * @param whenRangeChanged called when the replica has applied or installed another range
      */
-    void onStarted(RaftGroup<ApplyResult> running, Runnable whenRemoved) {
+    void onStarted(
+            RaftGroup<ApplyResult> running, Runnable whenRemoved, Runnable whenRangeChanged) {
+        onRangeChanged = whenRangeChanged;
         onRemoved = whenRemoved;
         group = running;
         if (!descriptor.getPeersList().contains(self)) { // removed while the group was starting
@@ -477,19 +549,26 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         }
     }
 
+    /** Returns whether the log still has its first entry. */
+    boolean hasCompleteLog() {
+        return engine.replicas().log(id).firstIndex() == 1;
+    }
+
     /** Returns the number of installed snapshots. Sample it before a read. */
     public long snapshotInstallCount() {
         return snapshotInstallCount.get();
     }
 
     /**
-     * Rejects the result of a read that overlapped with a snapshot install or the replica's
-     * removal, because it may be incomplete. Call it after the read.
+     * Rejects the result of a read that overlapped with a snapshot install, a range change or the
+     * replica's removal, because it may be incomplete. Every read ends with this check. Never
+     * blocks.
      *
      * @param before the value of {@link #snapshotInstallCount} before the read
-     * @throws RegionException RegionNotFound or ServerIsBusy
+     * @param epochVersion the version that the replica had before the read
+     * @throws RegionException RegionNotFound, ServerIsBusy or EpochNotMatch
      */
-    public void checkDataUnchanged(long before) {
+    public void checkDataUnchanged(long before, long epochVersion) {
         // Read this first: an install increments the count before it clears this flag.
         boolean installing = engine.replicas().isInstalling(id);
         if (removed) {
@@ -497,6 +576,14 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         }
         if (installing || snapshotInstallCount.get() != before) {
             throw RegionErrors.serverIsBusy(INSTALLING_BACKOFF);
+        }
+        checkEpochVersion(epochVersion);
+    }
+
+    /** Throws EpochNotMatch unless the replica has this epoch version. */
+    public void checkEpochVersion(long epochVersion) {
+        if (bounds.version() != epochVersion) {
+            throw RegionErrors.epochNotMatch(descriptor);
         }
     }
 
@@ -550,11 +637,19 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     @Override
+    public void publishBounds() {
+        RegionBounds applied = stateMachine.bounds();
+        if (!applied.equals(bounds)) {
+            bounds = applied;
+            descriptor = withBounds(descriptor, applied);
+            notifyWaiters();
+            onRangeChanged.run();
+        }
+    }
+
+    @Override
     public void applyDescriptor(Region next) {
-        RegionEpoch current = descriptor.getEpoch();
-        RegionEpoch nextEpoch = next.getEpoch();
-        if (nextEpoch.getConfVersion() != current.getConfVersion() + 1
-                || nextEpoch.getVersion() != current.getVersion()) {
+        if (next.getEpoch().getConfVersion() != descriptor.getEpoch().getConfVersion() + 1) {
             return;
         }
         membershipAssumed = false;
@@ -568,10 +663,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     public void installDescriptor(byte[] encoded) {
         snapshotInstallCount.incrementAndGet();
         history.restartAt(engine.applyState(id));
+        publishBounds();
         Region next = parse(id, encoded);
-        if (Long.compareUnsigned(
-                        next.getEpoch().getConfVersion(), descriptor.getEpoch().getConfVersion())
-                > 0) {
+        if (RegionEpochs.comparePeers(next, descriptor) > 0) {
             // The entry that adds this peer may follow the snapshot.
             membershipAssumed = !next.getPeersList().contains(self);
             persistDescriptor(membershipAssumed ? next.toBuilder().addPeers(self).build() : next);
@@ -579,8 +673,8 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     private void persistDescriptor(Region next) {
-        engine.putRegion(id, next.toByteArray());
-        descriptor = next;
+        engine.putRegion(id, toStored(next).toByteArray());
+        descriptor = withBounds(next, bounds);
         notifyWaiters();
     }
 
@@ -623,7 +717,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @throws RegionException KeyNotInRegion
      */
     public void checkContains(Bytes key) {
-        if (!range.contains(key)) {
+        if (!range().contains(key)) {
             throw RegionErrors.keyNotInRegion(key, descriptor);
         }
     }
@@ -635,6 +729,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @throws RegionException KeyNotInRegion
      */
     public void checkContainsEnd(Bytes endExclusive) {
+        KeyRange range = range();
         boolean inRegion =
                 endExclusive.equals(range.endExclusive())
                         || (endExclusive.compareTo(range.startInclusive()) > 0

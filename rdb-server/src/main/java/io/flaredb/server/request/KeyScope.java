@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;
@@ -12,6 +13,16 @@ import java.util.List;
 sealed interface KeyScope {
     static KeyScope of(Bytes key) {
         return new Keys(List.of(key));
+    }
+
+    static KeyScope of(Command command) {
+        return switch (command) {
+            case Command.SingleKey single -> of(single.key());
+            case Command.RangeCommand ranged -> new WholeRange(ranged.range());
+            case Command.LeaseCommand _ -> new Routing(new Keys(command.keys()));
+            case Command.RawPutAll _, Command.CasBatch _, Command.RejectEndedLease _ ->
+                    new Keys(command.keys());
+        };
     }
 
     /**

@@ -56,13 +56,8 @@ sealed interface KvOperation<R> {
             long updateId,
             ResponseFactory<R> response)
             implements KvOperation<R> {
-        Write(
-                KeyAccess permission,
-                KeyScope scope,
-                Command command,
-                RequestId id,
-                ResponseFactory<R> response) {
-            this(permission, scope, command, id, 0, response);
+        Write(KeyAccess permission, Command command, RequestId id, ResponseFactory<R> response) {
+            this(permission, KeyScope.of(command), command, id, 0, response);
         }
     }
 

@@ -137,7 +137,6 @@ final class KvOperations {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
                 KeyAccess.WRITE,
-                KeyScope.of(key),
                 new Command.RawPut(key, KvRequestValidator.value(request.getValue())),
                 request.getRequestId(),
                 (result, _) -> ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
@@ -159,7 +158,6 @@ final class KvOperations {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
                 KeyAccess.WRITE,
-                KeyScope.of(key),
                 new Command.RawDelete(key),
                 request.getRequestId(),
                 (result, _) ->
@@ -199,7 +197,6 @@ final class KvOperations {
         List<RawEntry> entries = KvRequestValidator.entries(request.getEntriesList());
         return new Write<>(
                 KeyAccess.WRITE,
-                new KeyScope.Keys(entries.stream().map(RawEntry::key).toList()),
                 new Command.RawPutAll(entries),
                 request.getRequestId(),
                 (result, _) ->
@@ -231,7 +228,6 @@ final class KvOperations {
         boolean wantValue = request.getWantCurrentValue();
         return new Write<>(
                 KeyAccess.READ_WRITE,
-                KeyScope.of(key),
                 new Command.CompareAndDelete(key, request.getExpectedVersion()),
                 request.getRequestId(),
                 (result, context) ->
@@ -243,7 +239,6 @@ final class KvOperations {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
                 KeyAccess.WRITE,
-                KeyScope.of(key),
                 new Command.CasPut(
                         key,
                         KvRequestValidator.value(request.getValue()),
@@ -256,7 +251,6 @@ final class KvOperations {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
                 KeyAccess.READ_WRITE,
-                KeyScope.of(key),
                 new Command.CasIncrement(
                         key,
                         request.getDelta(),
@@ -324,7 +318,6 @@ final class KvOperations {
         List<CasStep> operations = KvRequestValidator.casOperations(request.getOperationsList());
         return new Write<>(
                 KeyAccess.READ_WRITE,
-                new KeyScope.Keys(operations.stream().map(CasStep::key).toList()),
                 new Command.CasBatch(operations),
                 request.getRequestId(),
                 (result, _) -> ResponseMapper.casBatch(result));
@@ -335,7 +328,6 @@ final class KvOperations {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         return new Write<>(
                 KeyAccess.WRITE,
-                new KeyScope.WholeRange(range),
                 command.apply(range),
                 request.getRequestId(),
                 (result, _) ->

@@ -80,7 +80,6 @@ final class LeaseOperations {
         String owner = caller.userName();
         return new KvOperation.Write<>(
                 KeyAccess.WRITE,
-                new KeyScope.Routing(KeyScope.of(prefix)),
                 new Command.GrantLease(
                         ByteBuffer.wrap(prefix.unsafeArray()).getLong(),
                         request.getTtlMs(),
@@ -111,7 +110,6 @@ final class LeaseOperations {
         List<Bytes> leaseIds = leaseIds(request.getLeaseIdsList());
         return new KvOperation.Write<>(
                 KeyAccess.WRITE,
-                scopeOf(leaseIds),
                 new Command.RenewLeases(leaseIds, requester(method, caller)),
                 RequestId.getDefaultInstance(),
                 (result, _) -> ResponseMapper.leaseKeepAlive(permitted(method, caller, result)));
@@ -124,7 +122,6 @@ final class LeaseOperations {
         Bytes leaseId = leaseId(request.getLeaseId());
         return new KvOperation.Write<>(
                 KeyAccess.WRITE,
-                scopeOf(List.of(leaseId)),
                 new Command.RevokeLease(leaseId, requester),
                 request.getRequestId(),
                 (result, _) -> {

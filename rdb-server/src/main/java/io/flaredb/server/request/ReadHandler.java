@@ -14,7 +14,6 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,6 +25,18 @@ final class ReadHandler {
     private static final RequestFailure CANCELLED =
             new RequestFailure(
                     RequestFailure.Code.CANCELLED, "the caller cancelled the read", null);
+
+    private static final CompletableFuture<?> NO_WAIT = CompletableFuture.completedFuture(null);
+
+    /** A read, and the state of the replica that must not change until the read has finished. */
+    private record CheckedRead<R>(
+            Read<R> read, RegionPeer region, long snapshotInstalls, long epochVersion) {
+        <T extends @Nullable Object> T run(Function<RegionPeer, T> source) {
+            T response = source.apply(region);
+            region.checkDataUnchanged(snapshotInstalls, epochVersion);
+            return response;
+        }
+    }
 
     private final RegionRouter router;
     private final ReadPool pool;
@@ -50,30 +61,25 @@ final class ReadHandler {
     /** Executes a read that may block the calling thread only if {@code mayBlock} is true. */
     <R> void read(
             RegionContext target, Read<R> read, InFlightRequest<R> request, boolean mayBlock) {
-        if (target.getStaleRead()) {
-            schedule(() -> readStale(target, read), read, request, mayBlock);
-            return;
-        }
-        RegionPeer region;
-        long snapshotInstalls;
+        CheckedRead<R> checked;
         CompletableFuture<?> readIndex;
         try {
-            region = router.leader(target);
-            read.scope().checkWithin(region);
-            snapshotInstalls = region.snapshotInstallCount();
-            readIndex = awaitReadIndex(region, read.retainedBytes());
+            checked = begin(target, read);
+            readIndex =
+                    target.getStaleRead()
+                            ? NO_WAIT
+                            : awaitReadIndex(checked.region(), read.retainedBytes());
         } catch (RuntimeException e) {
             request.fail(e);
             return;
         }
-        Supplier<R> fromStorage = () -> readIntact(region, snapshotInstalls, read);
         if (readIndex.state() == Future.State.SUCCESS) {
-            dispatch(region, fromStorage, read, request, mayBlock);
+            dispatch(checked, request, mayBlock);
             return;
         }
         readIndex.whenComplete((_, failure) -> {
             if (failure == null) {
-                dispatch(region, fromStorage, read, request, false); // this may be a Raft thread
+                dispatch(checked, request, false); // this may be a Raft thread
             } else {
                 request.fail(failure);
             }
@@ -93,28 +99,26 @@ final class ReadHandler {
     }
 
     private <R> void dispatch(
-            RegionPeer region,
-            Supplier<R> fromStorage,
-            Read<R> read,
-            InFlightRequest<R> request,
-            boolean mayBlock) {
-        Function<RegionPeer, @Nullable R> fromMemory = read.fromMemory();
+            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
+        Function<RegionPeer, @Nullable R> fromMemory = checked.read().fromMemory();
         Executor eventLoop = request.context().memoryReadExecutor();
         if (fromMemory == null || eventLoop == null) {
-            schedule(fromStorage, read, request, mayBlock);
+            schedule(checked, request, mayBlock);
             return;
         }
         eventLoop.execute(() -> {
             R response;
             try {
                 response =
-                        request.context().hasResponseCapacity() ? fromMemory.apply(region) : null;
+                        request.context().hasResponseCapacity()
+                                ? checked.<@Nullable R>run(fromMemory)
+                                : null;
             } catch (RuntimeException | Error e) {
                 fail(request, e);
                 return;
             }
             if (response == null) {
-                schedule(fromStorage, read, request, false);
+                schedule(checked, request, false);
             } else {
                 request.succeed(response);
             }
@@ -123,19 +127,19 @@ final class ReadHandler {
 
     /** Runs a read that may block, on this thread if that is allowed and otherwise on the pool. */
     private <R> void schedule(
-            Supplier<R> fromStorage, Read<R> read, InFlightRequest<R> request, boolean mayBlock) {
+            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
         if (mayBlock) {
-            run(fromStorage, request);
+            run(checked, request);
             return;
         }
         try {
-            pool.submit(() -> run(fromStorage, request), read.retainedBytes());
+            pool.submit(() -> run(checked, request), checked.read().retainedBytes());
         } catch (RuntimeException e) {
             request.fail(e);
         }
     }
 
-    private <R> void run(Supplier<R> fromStorage, InFlightRequest<R> request) {
+    private <R> void run(CheckedRead<R> checked, InFlightRequest<R> request) {
         if (request.context().isCancelled()) {
             request.fail(CANCELLED);
             return;
@@ -150,7 +154,7 @@ final class ReadHandler {
         }
         R response;
         try {
-            response = fromStorage.get();
+            response = checked.run(checked.read().read());
         } catch (RuntimeException | Error e) {
             fail(request, e);
             return;
@@ -169,20 +173,18 @@ final class ReadHandler {
         }
     }
 
-    private <R> R readStale(RegionContext target, Read<R> read) {
-        RegionPeer region = router.replica(target);
-        region.checkIsMember();
+    private <R> CheckedRead<R> begin(RegionContext target, Read<R> read) {
+        RegionPeer region = target.getStaleRead() ? router.replica(target) : router.leader(target);
+        long epochVersion =
+                target.hasRegionEpoch()
+                        ? target.getRegionEpoch().getVersion()
+                        : region.epochVersion();
+        if (target.getStaleRead()) {
+            region.checkIsMember();
+            region.checkEpochVersion(
+                    epochVersion); // a scan resumes at the end of the client's route
+        }
         read.scope().checkWithin(region);
-        return readIntact(region, region.snapshotInstallCount(), read);
-    }
-
-    /**
-     * Reads from storage, and rejects the result if the replica was removed or replaced by a
-     * snapshot in the meantime. That can happen while the read is queued.
-     */
-    private static <R> R readIntact(RegionPeer region, long snapshotInstalls, Read<R> read) {
-        R response = read.read().apply(region);
-        region.checkDataUnchanged(snapshotInstalls);
-        return response;
+        return new CheckedRead<>(read, region, region.snapshotInstallCount(), epochVersion);
     }
 }

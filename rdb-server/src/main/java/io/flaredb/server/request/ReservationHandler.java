@@ -99,6 +99,7 @@ final class ReservationHandler {
                 .propose(
                         region,
                         new RaftCommand.Write(failingSwap(key)),
+                        region.epochVersion(),
                         WriteAdmission.UNBATCHED,
                         null,
                         _ -> true)

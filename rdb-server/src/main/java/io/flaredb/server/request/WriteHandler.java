@@ -64,7 +64,12 @@ final class WriteHandler {
                     Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), region);
                     if (otherLeases.isEmpty()) {
                         return propose(
-                                region, write, reservations.admit(write, owner), owner, request);
+                                region,
+                                target,
+                                write,
+                                reservations.admit(write, owner),
+                                owner,
+                                request);
                     }
                     return leases.attach(
                             write.command(),
@@ -72,6 +77,7 @@ final class WriteHandler {
                             rejection ->
                                     propose(
                                             region,
+                                            target,
                                             write,
                                             rejection == null
                                                     ? reservations.admit(write, owner)
@@ -94,6 +100,7 @@ final class WriteHandler {
     /** Proposes {@code command} under the write's request ID. */
     private <R> CompletableFuture<R> propose(
             RegionPeer region,
+            RegionContext target,
             KvOperation.Write<R> write,
             Command command,
             long owner,
@@ -101,6 +108,7 @@ final class WriteHandler {
         KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
         return propose(
                 region,
+                target,
                 write.id().equals(NO_ID)
                         ? new RaftCommand.Write(command)
                         : new RaftCommand.IdempotentWrite(
@@ -138,6 +146,7 @@ final class WriteHandler {
                 region ->
                         propose(
                                 region,
+                                target,
                                 new RaftCommand.ResolveWrite(
                                         requestId(region, resolve.id(), owner),
                                         clock.currentTimeMillis()),
@@ -158,12 +167,14 @@ final class WriteHandler {
 
     private <R> CompletableFuture<R> propose(
             RegionPeer region,
+            RegionContext target,
             RaftCommand.ClientCommand command,
             Function<DedupResult, R> toResponse,
             InFlightRequest<R> request) {
         return admission.propose(
                 region,
                 command,
+                target.getRegionEpoch().getVersion(),
                 request.context().writeExecutor(),
                 request.context().remainingTime(),
                 applied -> toResponse.apply(dedupResult(applied)));
@@ -204,7 +215,7 @@ final class WriteHandler {
                     throw RegionErrors.sessionExpired(minSessionStartMillis);
             case ApplyResult.Completed(DedupResult result) -> result;
             case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
-            case ApplyResult.Batch _, ApplyResult.Done _ ->
+            case ApplyResult.Batch _, ApplyResult.Done _, ApplyResult.WrongRange _ ->
                     throw new IllegalStateException(
                             "unexpected result of a client command: " + applied);
         };

@@ -5,6 +5,7 @@ import io.flaredb.proto.kv.RegionEvent;
 import io.flaredb.server.history.ChangeHistory;
 import io.flaredb.server.history.HistoryEvent;
 import io.flaredb.server.history.HistoryPosition;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.IdentityHashMap;
@@ -14,15 +15,16 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The watchers of one region. It follows the region's history and notifies only the watchers whose
- * range contains a changed key. Confined to the dispatcher's thread.
+ * The watchers of one region during one {@link LeaderTenure}. It follows the region's history and
+ * notifies only the watchers whose range contains a changed key. Confined to the dispatcher's
+ * thread.
  */
 final class RegionWatchers {
     private static final int READ_BATCH = 1_024;
 
     private record Waiter(HistoryPosition position, Runnable action) {}
 
-    private final RegionPeer peer;
+    private final LeaderTenure tenure;
     private final ChangeHistory history;
     private final Set<Watcher> watchers = new LinkedHashSet<>();
     private final RangeIndex<Watcher> index = new RangeIndex<>();
@@ -31,16 +33,23 @@ final class RegionWatchers {
     private long versionBase;
     private HistoryPosition dispatched;
 
-    RegionWatchers(RegionPeer peer) {
-        this.peer = peer;
-        this.history = peer.history();
+    RegionWatchers(LeaderTenure tenure) {
+        this.tenure = tenure;
+        this.history = tenure.peer().history();
         ChangeHistory.Head head = history.head();
+        if (head.epochVersion() != tenure.epochVersion()) {
+            throw tenure.endedError();
+        }
         this.versionBase = head.versionBase();
         this.dispatched = head.position();
     }
 
     RegionPeer peer() {
-        return peer;
+        return tenure.peer();
+    }
+
+    LeaderTenure tenure() {
+        return tenure;
     }
 
     long versionBase() {
@@ -69,6 +78,9 @@ final class RegionWatchers {
     /** Notifies the watchers of all changes that the replica has applied. */
     void dispatch() {
         ChangeHistory.Head head = history.head();
+        if (head.epochVersion() != tenure.epochVersion()) {
+            return; // a later position would claim that the keys that have left did not change
+        }
         if (head.versionBase() != versionBase) {
             watchers.forEach(Watcher::onHistoryLost);
             versionBase = head.versionBase();

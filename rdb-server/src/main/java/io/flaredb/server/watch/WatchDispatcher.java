@@ -2,14 +2,12 @@ package io.flaredb.server.watch;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
-import io.flaredb.server.region.RegionPeer;
-import io.flaredb.server.region.RegionRouter;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -53,7 +51,6 @@ final class WatchDispatcher {
             @Nullable Bytes scanKey,
             @Nullable WatchPosition position) {}
 
-    private final RegionRouter router;
     private final WatchPageReader pages;
     private final WatchAdmission admission;
     private final WatchLimits limits;
@@ -61,7 +58,7 @@ final class WatchDispatcher {
     private final WatchLoop loop = new WatchLoop(this::runRound);
     private final CompletableFuture<Void> drained = new CompletableFuture<>();
 
-    private final Map<RegionPeer, RegionWatchers> regions = new HashMap<>();
+    private final Map<LeaderTenure, RegionWatchers> regions = new HashMap<>();
     private final Set<Stream> streams = new LinkedHashSet<>();
     private final SequencedSet<Stream> runnable = new LinkedHashSet<>();
     private final SequencedSet<Stream> waitingForMemory = new LinkedHashSet<>();
@@ -80,12 +77,11 @@ final class WatchDispatcher {
     private boolean closing;
 
     WatchDispatcher(
-            RegionRouter router,
             WatchPageReader pages,
             WatchAdmission admission,
             WatchLimits limits,
             WatchMetrics metrics) {
-        this.router = router;
+
         this.pages = pages;
         this.admission = admission;
         this.limits = limits;
@@ -104,14 +100,14 @@ final class WatchDispatcher {
      */
     WatchStream open(
             Subscription subscription,
-            RegionPeer peer,
+            LeaderTenure tenure,
             CompletableFuture<?> readable,
             WatchSink sink) {
         Stream stream = new Stream(subscription, sink);
         loop.execute(() -> streams.add(stream));
         var _ =
                 readable.whenCompleteAsync(
-                        (_, failure) -> stream.run(() -> stream.establish(peer, failure)), loop);
+                        (_, failure) -> stream.run(() -> stream.establish(tenure, failure)), loop);
         return stream;
     }
 
@@ -170,7 +166,7 @@ final class WatchDispatcher {
         publishedBytes = usedBytes;
         for (RegionWatchers region : regions.values()) {
             region.clearEncoded();
-            redirectUnlessLeader(region);
+            redirectIfEnded(region);
         }
         while (isMemoryShort()
                 && !sending.isEmpty()
@@ -190,33 +186,25 @@ final class WatchDispatcher {
         }
     }
 
-    private void checkIsLeader(RegionPeer peer) {
-        RegionContext target = RegionContext.newBuilder().setRegionId(peer.id().value()).build();
-        if (router.replica(target) != peer) {
-            throw RegionErrors.notLeader(peer, null);
-        }
-        peer.checkIsLeader();
-    }
-
-    private void redirectUnlessLeader(RegionWatchers region) {
-        try {
-            checkIsLeader(region.peer());
-        } catch (RegionException e) {
+    private void redirectIfEnded(RegionWatchers region) {
+        if (!region.tenure().isCurrent()) {
+            RegionException error = region.tenure().endedError();
             region.dispatch();
             for (Stream stream : streams) {
                 if (stream.watcher != null && stream.watcher.region() == region) {
-                    stream.redirect(e);
+                    stream.redirect(error);
                 }
             }
         }
     }
 
-    private RegionWatchers watchersOf(RegionPeer peer) {
-        RegionWatchers region = regions.get(peer);
+    private RegionWatchers watchersOf(LeaderTenure tenure) {
+        tenure.checkIsCurrent();
+        RegionWatchers region = regions.get(tenure);
         if (region == null) {
-            region = new RegionWatchers(peer);
-            regions.put(peer, region);
-            peer.history().setListener(loop.coalescing(region::dispatch));
+            region = new RegionWatchers(tenure);
+            regions.put(tenure, region);
+            region.peer().history().setListener(loop.coalescing(region::dispatch));
         }
         region.dispatch();
         return region;
@@ -308,19 +296,19 @@ final class WatchDispatcher {
             }
         }
 
-        void establish(RegionPeer peer, @Nullable Throwable notReadable) {
+        void establish(LeaderTenure tenure, @Nullable Throwable notReadable) {
             schedule();
             if (notReadable != null || closing) {
                 failure = notReadable == null ? shuttingDown() : notReadable;
                 return;
             }
-            RegionWatchers region = watchersOf(peer);
+            RegionWatchers region = watchersOf(tenure);
             watcher =
                     new Watcher(
                             region, subscription.range(), subscription.scanKey(), this::schedule);
             region.add(watcher);
             if (subscription.position() != null) {
-                watcher.resumeAt(subscription.position(), pages.logEnd(peer));
+                watcher.resumeAt(subscription.position(), pages.logEnd(region.peer()));
             }
         }
 
@@ -350,7 +338,7 @@ final class WatchDispatcher {
 
         private void serve(Watcher current) {
             if (current.isHistoryLost()) {
-                checkIsLeader(current.region().peer()); // a new leader may have the history
+                current.region().tenure().checkIsCurrent(); // a new leader may have the history
                 metrics.resyncs().increment();
                 release();
                 sink.send(WatchMessages.HISTORY_LOST);
@@ -473,8 +461,11 @@ final class WatchDispatcher {
                 RegionWatchers region = watcher.region();
                 region.remove(watcher);
                 if (region.isEmpty()) {
-                    regions.remove(region.peer());
-                    region.peer().history().setListener(() -> {});
+                    regions.remove(region.tenure());
+                    // The watchers of the replica's next tenure may already be listening.
+                    if (regions.keySet().stream().noneMatch(next -> next.peer() == region.peer())) {
+                        region.peer().history().setListener(() -> {});
+                    }
                 }
                 watcher = null;
             }

@@ -12,6 +12,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -65,7 +66,6 @@ public final class WatchHandler implements AutoCloseable {
         this.metrics = environment.newMetricGroup();
         this.dispatcher =
                 new WatchDispatcher(
-                        router,
                         new WatchPageReader(engine, readPool, onCorruption),
                         admission,
                         limits,
@@ -91,9 +91,10 @@ public final class WatchHandler implements AutoCloseable {
                     parse(request, admission.identify(sender, request.getContext()));
             admission.authorize(subscription.caller(), subscription.range());
             RegionPeer peer = router.leader(request.getContext());
+            LeaderTenure tenure = peer.requireTenure(); // before its range is checked
             peer.checkContains(subscription.range().startInclusive());
             peer.checkContainsEnd(subscription.range().endExclusive());
-            return start(subscription, peer, sink);
+            return start(subscription, tenure, sink);
         } catch (RuntimeException e) {
             WatchMessages.end(sink, e);
             return ENDED;
@@ -115,7 +116,8 @@ public final class WatchHandler implements AutoCloseable {
     }
 
     private synchronized WatchStream start(
-            Subscription subscription, RegionPeer peer, WatchSink sink) {
+            Subscription subscription, LeaderTenure tenure, WatchSink sink) {
+        RegionPeer peer = tenure.peer();
         if (closed) {
             throw WatchDispatcher.shuttingDown();
         }
@@ -124,7 +126,7 @@ public final class WatchHandler implements AutoCloseable {
                 CompletableFuture.completedFuture(peer)
                         .thenCompose(this::markWatched)
                         .thenCompose(_ -> peer.readIndex(Consistency.READ_INDEX));
-        return dispatcher.open(subscription, peer, readable, sink);
+        return dispatcher.open(subscription, tenure, readable, sink);
     }
 
     /** Makes the region's replicas record their changes. Concurrent watches share one entry. */

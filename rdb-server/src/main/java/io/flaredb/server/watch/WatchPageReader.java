@@ -93,9 +93,10 @@ final class WatchPageReader {
 
     private <T> T readChecked(RegionPeer peer, Supplier<T> read) {
         long snapshotInstalls = peer.snapshotInstallCount();
+        long epochVersion = peer.epochVersion();
         try {
             T result = read.get();
-            peer.checkDataUnchanged(snapshotInstalls);
+            peer.checkDataUnchanged(snapshotInstalls, epochVersion);
             return result;
         } catch (DataCorruptionException e) {
             onCorruption.accept(e);

@@ -19,6 +19,7 @@ import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.util.List;
@@ -57,7 +58,8 @@ class RegionStateMachineTest {
     private RegionStateMachine machine() {
         return new RegionStateMachine(
                 engine,
-                new KvStateMachine(engine.replicas(), REGION, KeyRange.ALL, null),
+                new KvStateMachine(
+                        engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null),
                 new EmptyDescriptorHolder(),
                 checks,
                 new ChecksumWorker(engine, failure -> {}),
@@ -121,6 +123,9 @@ class RegionStateMachineTest {
         public List<RaftPeer> peers() {
             return List.of();
         }
+
+        @Override
+        public void publishBounds() {}
 
         @Override
         public void applyDescriptor(Region next) {}

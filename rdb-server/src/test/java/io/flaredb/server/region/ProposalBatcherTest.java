@@ -27,7 +27,7 @@ class ProposalBatcherTest {
     private final ProposalBatcher proposals = new ProposalBatcher(this::propose, limiter);
 
     private CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        proposed.add(entry);
+        proposed.add(((RaftCommand.InEpoch) entry).command());
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
         outcomes.add(outcome);
         return outcome;
@@ -38,7 +38,7 @@ class ProposalBatcherTest {
     }
 
     private CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand entry) {
-        return proposals.add(entry, loop);
+        return proposals.add(entry, 1, loop);
     }
 
     private ProposalBatcher rejecting() {
@@ -64,7 +64,7 @@ class ProposalBatcherTest {
 
     /** Completes a single write and returns how often it was deferred. */
     private int writeOne(ProposalBatcher region) {
-        region.add(put("alone"), Runnable::run);
+        region.add(put("alone"), 1, Runnable::run);
         int count = runDeferred();
         outcomes.getLast().complete(swapped(1));
         return count;
@@ -88,7 +88,7 @@ class ProposalBatcherTest {
 
     @Test
     void proposesImmediatelyWithDirectExecutor() {
-        proposals.add(put("a"), Runnable::run);
+        proposals.add(put("a"), 1, Runnable::run);
 
         assertThat(proposed).containsExactly(put("a"));
     }
@@ -133,7 +133,7 @@ class ProposalBatcherTest {
     void allowsOneDeferredEntryPerRegionWhileStoreIsAtLimit() {
         ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
-            other.add(put(key), Runnable::run);
+            other.add(put(key), 1, Runnable::run);
         }
         for (String key : List.of("e", "f")) {
             add(put(key));
@@ -158,10 +158,10 @@ class ProposalBatcherTest {
     @Test
     void pipelinesEntriesWhileStoreHasCapacity() {
         ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
-        other.add(put("a"), Runnable::run);
+        other.add(put("a"), 1, Runnable::run);
 
         for (String key : List.of("b", "c", "d", "e")) {
-            proposals.add(put(key), Runnable::run);
+            proposals.add(put(key), 1, Runnable::run);
             runDeferred();
         }
 
@@ -175,8 +175,8 @@ class ProposalBatcherTest {
         writeOne(proposals);
         proposed.clear();
 
-        proposals.add(put("a"), Runnable::run);
-        other.add(put("b"), Runnable::run);
+        proposals.add(put("a"), 1, Runnable::run);
+        other.add(put("b"), 1, Runnable::run);
 
         assertThat(proposed).isEmpty();
         runDeferred();
@@ -197,9 +197,9 @@ class ProposalBatcherTest {
     @Test
     void doesNotOvertakeDeferredRegions() {
         ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
-        other.add(put("a"), Runnable::run);
-        proposals.add(put("b"), Runnable::run);
-        other.add(put("c"), Runnable::run);
+        other.add(put("a"), 1, Runnable::run);
+        proposals.add(put("b"), 1, Runnable::run);
+        other.add(put("c"), 1, Runnable::run);
         outcomes.get(0).complete(swapped(1));
         assertThat(proposed).containsExactly(put("a"));
 
@@ -213,12 +213,12 @@ class ProposalBatcherTest {
     void deferredDrainEmptiesQueueWhenProposalsAreRejected() {
         ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
-            other.add(put(key), Runnable::run);
+            other.add(put(key), 1, Runnable::run);
         }
         ProposalBatcher rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 1_100; i++) {
-            all.add(rejecting.add(put("k" + i), loopTasks::add));
+            all.add(rejecting.add(put("k" + i), 1, loopTasks::add));
         }
         runLoop();
         assertThat(deferred).hasSize(1);
@@ -245,7 +245,7 @@ class ProposalBatcherTest {
         ProposalBatcher rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 5_000; i++) {
-            all.add(rejecting.add(put("k" + i), loopTasks::add));
+            all.add(rejecting.add(put("k" + i), 1, loopTasks::add));
         }
         runLoop();
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
@@ -257,7 +257,7 @@ class ProposalBatcherTest {
         RaftCommand.ClientCommand oversized = put("k".repeat(140_000));
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 50_000; i++) {
-            all.add(rejecting.add(oversized, loopTasks::add));
+            all.add(rejecting.add(oversized, 1, loopTasks::add));
         }
 
         runLoop();
@@ -287,7 +287,7 @@ class ProposalBatcherTest {
                     throw new StackOverflowError("thrown by this test");
                 };
         for (int i = 0; i < 5; i++) {
-            assertThatThrownBy(() -> proposals.add(put("a"), overflowing))
+            assertThatThrownBy(() -> proposals.add(put("a"), 1, overflowing))
                     .isInstanceOf(StackOverflowError.class);
         }
 
@@ -320,5 +320,14 @@ class ProposalBatcherTest {
         runLoop();
 
         assertThat(proposed).containsExactly(put("a"), large, put("b"));
+    }
+
+    @Test
+    void doesNotBatchCommandsOfDifferentEpochVersions() {
+        proposals.add(put("a"), 2, loop);
+        proposals.add(put("b"), 1, loop);
+        runLoop();
+        runDeferred();
+        assertThat(proposed).containsExactly(put("a"), put("b"));
     }
 }

@@ -5,8 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -18,6 +20,7 @@ import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.RegionBounds;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -186,6 +189,7 @@ class RegionPeerTest {
         assertThat(
                         peer.propose(
                                 write,
+                                3,
                                 executor,
                                 Supplier::get,
                                 completed::incrementAndGet,
@@ -198,5 +202,18 @@ class RegionPeerTest {
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e -> assertThat(e.error().getKindCase()).isEqualTo(expected));
+    }
+
+    @Test
+    void ordersRangesAndPeersIndependently() {
+        RegionBounds next = new RegionBounds(4, KeyRange.ALL);
+        Region newerRange = RegionPeer.withBounds(FROM_B_TO_D, next);
+        Region newerPeers = withPeers(2, 70, 71);
+
+        assertThat(RegionEpochs.isStale(newerRange, newerPeers)).isTrue();
+        assertThat(RegionEpochs.isStale(newerPeers, newerRange)).isTrue();
+        assertThat(RegionEpochs.newest(newerRange, newerPeers))
+                .isEqualTo(RegionEpochs.newest(newerPeers, newerRange))
+                .isEqualTo(RegionPeer.withBounds(newerPeers, next));
     }
 }

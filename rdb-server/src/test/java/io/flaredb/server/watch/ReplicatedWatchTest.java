@@ -88,4 +88,25 @@ class ReplicatedWatchTest {
             assertThat(describe(resumed.events(1))).containsExactly("put a@1");
         }
     }
+
+    @Test
+    void rangeChangeEndsAWatchAtAPositionBeforeTheChange(@TempDir Path dir) {
+        try (TestStores stores = new TestStores(dir, 1)) {
+            StoreNode node = stores.start(1);
+            stores.leader();
+            RecordingWatch old = watch(node, range(node, "", "")).buffering();
+            WatchPosition before = old.established();
+
+            RaftGroups.changeRange(region(node), "", "m");
+            write(node, put("a"));
+            RecordingWatch resumed =
+                    watch(node, range(node, "", "m").setPosition(before)).buffering();
+
+            WatchRegionResponse last = old.next(response -> !response.getPosition().equals(before));
+            assertThat(last.getRegionError().hasEpochNotMatch()).as("%s", last).isTrue();
+            assertThat(old.ending()).isEqualTo("complete");
+            write(node, put("b"));
+            assertThat(describe(resumed.events(2))).containsExactly("put a@1", "put b@1");
+        }
+    }
 }

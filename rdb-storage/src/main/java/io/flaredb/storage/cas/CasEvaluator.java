@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.meta.RegionVariables;
 import io.flaredb.storage.mutation.KeyRangeSet;
@@ -230,8 +231,9 @@ public final class CasEvaluator {
     }
 
     /** Returns the region's apply state after the writes so far. */
-    public ApplyState applyState(long appliedIndex) {
-        return new ApplyState(appliedIndex, versionFloor, highestVersion, versionBase, variables);
+    public ApplyState applyState(long appliedIndex, RegionBounds bounds) {
+        return new ApplyState(
+                appliedIndex, versionFloor, highestVersion, versionBase, variables, bounds);
     }
 
     /** Adds the net effect of the batch to {@code writes}. */

@@ -17,6 +17,7 @@ import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine.BatchFiller;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateKey.Kind;
@@ -63,6 +64,9 @@ import org.rocksdb.WriteBatch;
  * because reopening RocksDB would lose applied data. It rejects writes until it is closed and
  * reopened and the regions have replayed their logs.
  *
+ * <p>A region's range is part of its apply state. An {@code initialRange} parameter is used only if
+ * that state has none.
+ *
  * <p>Thread-safe. Different regions may have batches open concurrently, but the batches of one
  * region must be used by one thread at a time.
  */
@@ -80,6 +84,7 @@ public final class ReplicaStorage {
     private final DiskSpaceMonitor space;
     private final Map<RegionId, RaftLog> logs = new ConcurrentHashMap<>();
     private final Map<RegionId, Long> generations = new ConcurrentHashMap<>();
+    private final Map<RegionId, Boolean> installing = new ConcurrentHashMap<>();
     private final Object generationLock = new Object(); // held to replace data or trim a history
     final Object flushLock = new Object(); // held during a flush
 
@@ -94,6 +99,11 @@ public final class ReplicaStorage {
         this.log = log;
         this.guard = guard;
         this.space = space;
+    }
+
+    /** See {@link StorageEngine#applyState}. */
+    public ApplyState applyState(RegionId region) {
+        return engine.applyState(region);
     }
 
     /** Returns the Raft log of a region. The log of a new region is empty. */
@@ -255,8 +265,8 @@ public final class ReplicaStorage {
      * @throws ReadFailedException if an entry cannot be read or a file cannot be written
      */
     public SnapshotFiles export(
-            RegionId region, KeyRange range, Path directory, BooleanSupplier cancelled) {
-        SstExporter export = new SstExporter(region, range, directory, cancelled, space);
+            RegionId region, KeyRange initialRange, Path directory, BooleanSupplier cancelled) {
+        SstExporter export = new SstExporter(region, initialRange, directory, cancelled, space);
         return rocks.use(database -> {
             try {
                 return export.from(database);
@@ -328,7 +338,7 @@ public final class ReplicaStorage {
      */
     public void install(
             RegionId region,
-            KeyRange range,
+            KeyRange initialRange,
             SnapshotFiles files,
             long minAppliedIndex,
             byte[] snapshot,
@@ -341,7 +351,13 @@ public final class ReplicaStorage {
         FailPoint.INSTALL_FETCHED.reached();
         saveInstallState(region, INSTALLING);
         FailPoint.INSTALL_MARKED.reached();
-        clear(region, range);
+        KeyRange oldRange = applyState(region).rangeOr(initialRange);
+        KeyRange range = installed.rangeOr(initialRange);
+        clear(region, oldRange, installed.bounds());
+        if (!range.equals(oldRange)) {
+            clear(region, range, installed.bounds());
+            flush(); // after a crash, the stored range must cover the ingested files
+        }
         FailPoint.INSTALL_CLEARED.reached();
         compactBeforeIngest(region, range, files);
         rocks.cache().clearAround(() -> ingest(files));
@@ -356,6 +372,7 @@ public final class ReplicaStorage {
             batch.put(state, new StateKey(region, Kind.SNAPSHOT).encode(), snapshot);
             batch.delete(state, new StateKey(region, Kind.INSTALLING).encode());
         });
+        installing.put(region, false);
         FailPoint.INSTALLED.reached();
     }
 
@@ -463,7 +480,10 @@ public final class ReplicaStorage {
 
     /** Returns whether a snapshot install or {@link #destroy} has started and not finished. */
     public boolean isInstalling(RegionId region) {
-        return installState(region) != null;
+        Boolean cached = installing.get(region); // every read checks this
+        return cached != null
+                ? cached
+                : installing.computeIfAbsent(region, id -> installState(id) != null);
     }
 
     /**
@@ -483,10 +503,11 @@ public final class ReplicaStorage {
      * Durably deletes a replica's data, Raft log and metadata. An interrupted call must be
      * repeated; until then, {@link #isInstalling} returns true.
      */
-    public void destroy(RegionId region, KeyRange range) {
+    public void destroy(RegionId region, KeyRange initialRange) {
         saveInstallState(region, DESTROYING);
         FailPoint.DESTROY_MARKED.reached();
-        clear(region, range);
+        ApplyState state = applyState(region);
+        clear(region, state.rangeOr(initialRange), state.bounds());
         FailPoint.DESTROY_CLEARED.reached();
         flush();
         FailPoint.DESTROY_FLUSHED.reached();
@@ -494,11 +515,13 @@ public final class ReplicaStorage {
         log(region).save(HardState.NONE);
         FailPoint.DESTROY_LOG_RESET.reached();
         engine.removeRegion(region);
+        installing.remove(region);
         FailPoint.DESTROYED.reached();
         logs.remove(region);
     }
 
     private void saveInstallState(RegionId region, byte[] state) {
+        installing.put(region, true);
         writeSynced((database, batch) ->
                 batch.put(
                         database.handle(ColumnFamily.RAFT_STATE),
@@ -506,14 +529,17 @@ public final class ReplicaStorage {
                         state));
     }
 
-    /** Deletes the region's entries from every replicated column family, in memory. */
-    private void clear(RegionId region, KeyRange range) {
+    /**
+     * Deletes the region's entries from every replicated column family, in memory. The bounds
+     * remain, so that a repeat after a crash does not delete keys that the region has given up.
+     */
+    private void clear(RegionId region, KeyRange range, RegionBounds bounds) {
         guard.disableRecovery();
         WriteSet writes = new WriteSet();
         for (ColumnFamily family : ColumnFamily.replicated()) {
             writes.add(new RangeDeletion(family, family.rangeOf(region, range)));
         }
-        commitReplacement(region, writes, ApplyState.NONE);
+        commitReplacement(region, writes, ApplyState.NONE.withBounds(bounds));
     }
 
     private void commitReplacement(RegionId region, WriteSet writes, ApplyState state) {

@@ -19,6 +19,7 @@ import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
@@ -54,6 +55,7 @@ public final class StorageBatch implements AutoCloseable {
     private final CasEvaluator cas;
     private final Map<Bytes, @Nullable Bytes> leases = new HashMap<>(); // null marks a deletion
     private long appliedIndex;
+    private RegionBounds bounds;
     private boolean finished;
 
     /**
@@ -65,6 +67,7 @@ public final class StorageBatch implements AutoCloseable {
         this.sync = sync;
         this.committedState = engine.applyState(region);
         this.appliedIndex = committedState.appliedIndex();
+        this.bounds = committedState.bounds();
         this.cas = new CasEvaluator(engine.reader(), committedState);
     }
 
@@ -86,6 +89,17 @@ public final class StorageBatch implements AutoCloseable {
                                     Long.toUnsignedString(appliedIndex)));
         }
         appliedIndex = index;
+    }
+
+    /**
+     * Sets the region's range, unless it already has this epoch version or a later one. Moves no
+     * data.
+     */
+    public void advanceBounds(RegionBounds next) {
+        checkOpen();
+        if (next.isNewerThan(bounds)) {
+            bounds = next;
+        }
     }
 
     /** Writes a raw key. */
@@ -215,7 +229,7 @@ public final class StorageBatch implements AutoCloseable {
 
     /** Returns the region's version base, unsigned, including the changes of this batch. */
     public long versionBase() {
-        return cas.applyState(appliedIndex).versionBase();
+        return applyState().versionBase();
     }
 
     /** Deletes a CAS key if it has the expected version. */
@@ -251,7 +265,7 @@ public final class StorageBatch implements AutoCloseable {
 
     /** Returns the region's apply state, including the changes of this batch. */
     public ApplyState applyState() {
-        return cas.applyState(appliedIndex);
+        return cas.applyState(appliedIndex, bounds);
     }
 
     /**
@@ -307,7 +321,7 @@ public final class StorageBatch implements AutoCloseable {
     public void commit() {
         checkOpen();
         finished = true;
-        ApplyState state = cas.applyState(appliedIndex);
+        ApplyState state = applyState();
         cas.addTo(writes);
         leases.forEach((id, stored) ->
                 writes.add(

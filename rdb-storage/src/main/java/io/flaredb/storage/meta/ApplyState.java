@@ -1,8 +1,10 @@
 package io.flaredb.storage.meta;
 
+import io.flaredb.bytes.KeyRange;
+
 /**
- * The applied index, the version counters and the variables of a region. All are unsigned, start at
- * 0, and are written atomically with the data that they describe.
+ * The applied index, the version counters, the variables and the range of a region. The numbers are
+ * unsigned and start at 0. All are written atomically with the data that they describe.
  *
  * @param appliedIndex the index of the last applied log entry
  * @param versionFloor the deleted-version high-water mark: at least the version of every CAS entry
@@ -11,18 +13,33 @@ package io.flaredb.storage.meta;
  *     the floor to this value, so it does not need to read the entries that it deletes
  * @param versionBase every version that the region assigns is above this value. It is raised when
  *     the region may have lost writes, so that their versions are not assigned again
+ * @param bounds {@link RegionBounds#NONE} until the state machine has committed a batch
  */
 public record ApplyState(
         long appliedIndex,
         long versionFloor,
         long highestVersion,
         long versionBase,
-        RegionVariables variables) {
+        RegionVariables variables,
+        RegionBounds bounds) {
     /** The state of a region that has applied nothing. */
-    public static final ApplyState NONE = new ApplyState(0, 0, 0, 0, RegionVariables.NONE);
+    public static final ApplyState NONE =
+            new ApplyState(0, 0, 0, 0, RegionVariables.NONE, RegionBounds.NONE);
 
     public ApplyState withAppliedIndex(long index) {
-        return new ApplyState(index, versionFloor, highestVersion, versionBase, variables);
+        return new ApplyState(index, versionFloor, highestVersion, versionBase, variables, bounds);
+    }
+
+    public ApplyState withBounds(RegionBounds next) {
+        return new ApplyState(
+                appliedIndex, versionFloor, highestVersion, versionBase, variables, next);
+    }
+
+    /**
+     * Returns the applied range, or the range that the replica was created with if there is none.
+     */
+    public KeyRange rangeOr(KeyRange initialRange) {
+        return bounds.version() == 0 ? initialRange : bounds.range();
     }
 
     /** Returns whether the replicas retain the region's changes for watchers. */

@@ -3,11 +3,13 @@ package io.flaredb.storage.meta;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
+import java.nio.ByteBuffer;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.Map;
@@ -54,7 +56,20 @@ public record RegionMetadata(
                 readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_FLOOR)),
                 readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)),
                 readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)),
-                new RegionVariables(variables));
+                new RegionVariables(variables),
+                readBounds(store, options, region));
+    }
+
+    private static RegionBounds readBounds(RocksStore store, ReadOptions options, RegionId region) {
+        byte[] key = new StateKey(region, StateKey.Kind.BOUNDS).encode();
+        byte[] stored = store.get(ColumnFamily.RAFT_STATE, options, key);
+        try {
+            return stored == null
+                    ? RegionBounds.NONE
+                    : RegionBounds.decode(ByteBuffer.wrap(stored));
+        } catch (IllegalArgumentException e) {
+            throw new DataCorruptionException("the range of region " + region + " is corrupt", e);
+        }
     }
 
     private static long readU64(RocksStore store, ReadOptions options, StateKey key) {
@@ -76,6 +91,10 @@ public record RegionMetadata(
         }
         if (to.versionBase() != from.versionBase()) {
             writes.add(putU64(region, StateKey.Kind.VERSION_BASE, to.versionBase()));
+        }
+        if (!to.bounds().equals(from.bounds())) {
+            Bytes key = Bytes.wrap(new StateKey(region, StateKey.Kind.BOUNDS).encode());
+            writes.add(new Mutation(ColumnFamily.RAFT_STATE, key, to.bounds().encode()));
         }
         if (!to.variables().equals(from.variables())) {
             for (RegionVariable variable : RegionVariable.values()) {

@@ -31,9 +31,10 @@ import java.nio.ByteBuffer;
  * 13 region time       [u64 BE], in milliseconds; absent: 0
  * 14 lease sequence    [u64 BE]; absent: 0
  * 15 watched           [u64 BE]; absent: 0
+ * 16 bounds            see RegionBounds; absent: those in the descriptor
  * </pre>
  *
- * <p>The apply state of a replicated region (kinds 4, 5 and 11 to 15) is written without the WAL,
+ * <p>The apply state of a replicated region (kinds 4, 5 and 11 to 16) is written without the WAL,
  * like the data that it describes, and reaches disk in the same atomic flush. All other keys are
  * written to the WAL and synced. They can share a column family because no key is written both ways
  * while its region is replicated, so WAL replay never changes the apply state.
@@ -59,7 +60,8 @@ public record StateKey(RegionId region, Kind kind) {
         VERSION_BASE(12),
         REGION_TIME(13),
         LEASE_SEQUENCE(14),
-        WATCHED(15);
+        WATCHED(15),
+        BOUNDS(16);
 
         private final int code;
 

@@ -21,7 +21,7 @@ import org.rocksdb.Snapshot;
 /**
  * A checksum of a replica at one point in time, for comparison with the region's other replicas.
  *
- * @param checksum covers every replicated column family except the history, and the region's
+ * @param checksum covers every replicated column family except the history, and the region's range,
  *     version counters and variables. It consists of a CRC-32 and a CRC-32C, so it detects
  *     accidental divergence but not tampering
  * @param rawKeys the number of raw keys
@@ -65,6 +65,7 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
                 }
             }
             ApplyState state = RegionMetadata.readApplyState(store, options, region);
+            hasher.add(state.bounds().encode());
             hasher.add(StateValue.ofU64(state.versionFloor()));
             hasher.add(StateValue.ofU64(state.highestVersion()));
             hasher.add(StateValue.ofU64(state.versionBase()));

@@ -5,6 +5,7 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.mutation.KeyRangeSet;
@@ -29,13 +30,14 @@ import org.rocksdb.SstFileWriter;
 /**
  * Exports a region's replicated column families to SST files, all from one RocksDB snapshot.
  *
+ * @param initialRange see {@link ApplyState#rangeOr}
  * @param directory an empty directory that receives the files
  * @param cancelled polled periodically
  * @param space checked whenever {@code cancelled} is polled
  */
 public record SstExporter(
         RegionId region,
-        KeyRange range,
+        KeyRange initialRange,
         Path directory,
         BooleanSupplier cancelled,
         DiskSpaceMonitor space) {
@@ -49,20 +51,21 @@ public record SstExporter(
         FailPoint.EXPORTING.reached();
         try (ReadOptions options = new ReadOptions().setSnapshot(snapshot).setFillCache(false)) {
             checkComplete(store, options);
+            ApplyState state = RegionMetadata.readApplyState(store, options, region);
             Map<ColumnFamily, List<Path>> files = new EnumMap<>(ColumnFamily.class);
             for (ColumnFamily family : ColumnFamily.replicated()) {
                 if (family != ColumnFamily.HISTORY || hasSpaceForHistory(store)) {
-                    files.put(family, export(store, options, family));
+                    files.put(family, export(store, options, family, state.rangeOr(initialRange)));
                 }
             }
-            return new SnapshotFiles(RegionMetadata.readApplyState(store, options, region), files);
+            return new SnapshotFiles(state, files);
         } finally {
             store.release(snapshot);
         }
     }
 
     private boolean hasSpaceForHistory(RocksStore store) {
-        KeyRange keys = ColumnFamily.HISTORY.rangeOf(region, range);
+        KeyRange keys = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
         try (Slice start = new Slice(keys.startInclusive().unsafeArray());
                 Slice end = new Slice(KeyRangeSet.endOf(keys).unsafeArray())) {
             long[] sizes =
@@ -81,7 +84,8 @@ public record SstExporter(
         }
     }
 
-    private List<Path> export(RocksStore store, ReadOptions options, ColumnFamily family)
+    private List<Path> export(
+            RocksStore store, ReadOptions options, ColumnFamily family, KeyRange range)
             throws RocksDBException {
         List<Path> files = new ArrayList<>();
         try (RangeCursor cursor =

@@ -4,9 +4,9 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.meta.RegionEpoch;
 
 /**
  * A region and the store to which its requests are sent.
@@ -60,14 +60,11 @@ public record Route(
 
     /** Returns whether this route has a newer epoch than {@code other}. */
     boolean isNewerThan(Route other) {
-        RegionEpoch epoch = region.getEpoch();
-        RegionEpoch otherEpoch = other.region.getEpoch();
-        int byRange = Long.compareUnsigned(epoch.getVersion(), otherEpoch.getVersion());
+        int byRange = RegionEpochs.compareRanges(region, other.region);
         return byRange > 0
                 || (byRange == 0
                         && regionId() == other.regionId()
-                        && Long.compareUnsigned(epoch.getConfVersion(), otherEpoch.getConfVersion())
-                                > 0);
+                        && RegionEpochs.comparePeers(region, other.region) > 0);
     }
 
     /** Returns a description of the store for error messages. */

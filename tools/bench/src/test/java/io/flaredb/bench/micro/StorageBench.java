@@ -9,6 +9,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
@@ -48,7 +49,9 @@ public class StorageBench {
     public void open() throws IOException {
         directory = BenchData.newDirectory();
         engine = StorageEngine.open(directory, StorageOptions.defaults());
-        machine = new KvStateMachine(engine.replicas(), REGION, KeyRange.ALL, null);
+        machine =
+                new KvStateMachine(
+                        engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null);
         for (int key = 0; key < BenchData.KEYS; key++) {
             apply(new Command.RawPut(records.key(key), records.value()));
             swap(key);

@@ -20,6 +20,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -91,6 +92,8 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.Batch(writes.subList(0, 2)));
         commands.add(new RaftCommand.ExpireSessions(5));
         commands.add(new RaftCommand.UpdateRegion(value));
+        commands.add(new RaftCommand.InEpoch(1, writes.getFirst()));
+        commands.add(new RaftCommand.ChangeRange(new RegionBounds(2, KeyRange.ALL)));
         commands.add(new RaftCommand.ComputeHash(6));
         commands.add(new RaftCommand.RaiseVersionBase(7));
         commands.add(new RaftCommand.MarkWatched());
@@ -106,13 +109,20 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
 
     @Override
     public void prepare() throws IOException {
-        if (engine == null || index >= INPUTS_PER_ENGINE) {
+        if (engine == null
+                || index >= INPUTS_PER_ENGINE
+                || !Objects.requireNonNull(machine).bounds().range().equals(KeyRange.ALL)) {
             close();
             FuzzHarness.deleteTree(directory);
             engine =
                     StorageEngine.open(
                             directory, STORAGE.withRaftLogEngine(RaftLogEngine.SEGMENTS));
-            machine = new KvStateMachine(engine.replicas(), new RegionId(1), KeyRange.ALL, null);
+            machine =
+                    new KvStateMachine(
+                            engine.replicas(),
+                            new RegionId(1),
+                            new RegionBounds(1, KeyRange.ALL),
+                            null);
             index = 0;
         }
     }
