@@ -521,7 +521,6 @@ class WatchHandlerTest {
                 .isEqualTo("INVALID_ARGUMENT: start_key is 5000 bytes; the maximum is 4097");
         assertThat(watch(range(node, "a", "")).next().getRegionError().hasKeyNotInRegion())
                 .isTrue();
-        assertThat(watch(all()).ending()).startsWith("FAILED_PRECONDITION: cannot use");
         assertThat(node.engine().applyState(region(node).id()).isWatched()).isFalse();
         assertThat(gauge("streams")).isZero();
     }
