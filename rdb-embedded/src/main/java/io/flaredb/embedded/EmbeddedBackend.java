@@ -23,6 +23,7 @@ import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
+import io.flaredb.proto.kv.RequestId;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
 import java.util.List;
@@ -58,6 +59,11 @@ final class EmbeddedBackend implements Backend {
     @Override
     public KvSender kv() {
         return kv;
+    }
+
+    @Override
+    public KvSender kv(RequestId callerId) {
+        return new EmbeddedKvSender(node, fatal, retry, callerId, false);
     }
 
     @Override

@@ -7,6 +7,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.storage.ReadFailedException;
@@ -42,12 +43,14 @@ final class EmbeddedErrorMapper {
             case NOT_LEADER -> new RetryableException("the embedded store is not serving requests");
             case REGION_NOT_FOUND ->
                     new RequestRejectedException("the embedded store has no region for the key");
-            // Requests are built from the store's own metadata and have no session.
-            case EPOCH_NOT_MATCH,
-                    KEY_NOT_IN_REGION,
-                    CLUSTER_MISMATCH,
-                    SESSION_EXPIRED,
-                    KIND_NOT_SET ->
+            case EPOCH_NOT_MATCH, KEY_NOT_IN_REGION ->
+                    new RetryableException("the range of the region has changed");
+            case SESSION_EXPIRED ->
+                    new SessionExpiredException(
+                            "the session has expired",
+                            error.getSessionExpired().getMinSessionStartMs());
+            // Requests name no cluster.
+            case CLUSTER_MISMATCH, KIND_NOT_SET ->
                     new IllegalStateException("unexpected error from the embedded store: " + error);
         };
     }

@@ -9,6 +9,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.EmbeddedProvider;
+import io.flaredb.client.internal.store.BackendClusterClient;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
@@ -110,7 +111,9 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             if (node.identity().storeId() != 0) {
                 requireAllKeysLocal(dataDir, node);
             }
-            int missing = node.join(new InProcessPdClient(driver), NO_ADDRESS);
+            Backend backend = new EmbeddedBackend(pd, node, fatal, timer);
+            var cluster = new BackendClusterClient(backend, node.localRegions(), timer);
+            int missing = node.join(new InProcessPdClient(driver), cluster, NO_ADDRESS);
             if (missing > 0) {
                 throw new RequestRejectedException(
                         "data directory "
@@ -122,7 +125,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             requireAllKeysLocal(dataDir, node);
             node.start();
             awaitStart(dataDir, node, fatal);
-            return new EmbeddedBackend(pd, node, fatal, timer);
+            return backend;
         } catch (RuntimeException | Error e) {
             node.close();
             throw e;

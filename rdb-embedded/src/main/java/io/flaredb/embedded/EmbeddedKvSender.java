@@ -1,7 +1,6 @@
 package io.flaredb.embedded;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.concurrent.Futures;
@@ -39,8 +38,8 @@ import org.jspecify.annotations.Nullable;
  * and retries them while the store is busy. Thread-safe.
  *
  * <p>A response cannot be lost inside one process, so writes need no deduplication and carry the
- * empty request ID. A write that misses its deadline continues, and resolving it waits for its
- * response.
+ * empty request ID by default. A write that misses its deadline continues, and resolving it waits
+ * for its response.
  */
 final class EmbeddedKvSender implements KvSender {
     private record Context(boolean mayBlockCallingThread) implements RequestContext {
@@ -53,29 +52,32 @@ final class EmbeddedKvSender implements KvSender {
         }
     }
 
-    private record LocalRegion(long regionId, KeyRange range, RegionContext context)
-            implements RegionRef {}
-
     private final StoreNode node;
     private final FatalErrorLatch fatal;
     private final RetryLoop retry;
+    private final RequestId requestId;
     private final boolean readsOnCallingThread;
 
     EmbeddedKvSender(StoreNode node, FatalErrorLatch fatal, RetryLoop retry) {
-        this(node, fatal, retry, false);
+        this(node, fatal, retry, RequestId.getDefaultInstance(), false);
     }
 
-    private EmbeddedKvSender(
-            StoreNode node, FatalErrorLatch fatal, RetryLoop retry, boolean readsOnCallingThread) {
+    EmbeddedKvSender(
+            StoreNode node,
+            FatalErrorLatch fatal,
+            RetryLoop retry,
+            RequestId requestId,
+            boolean readsOnCallingThread) {
         this.node = node;
         this.fatal = fatal;
         this.retry = retry;
+        this.requestId = requestId;
         this.readsOnCallingThread = readsOnCallingThread;
     }
 
     @Override
     public KvSender forBlockingCallers() {
-        return new EmbeddedKvSender(node, fatal, retry, true);
+        return new EmbeddedKvSender(node, fatal, retry, requestId, true);
     }
 
     @Override
@@ -92,7 +94,7 @@ final class EmbeddedKvSender implements KvSender {
             throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error()));
         }
         long regionId = peer.id().value();
-        return new LocalRegion(
+        return new RegionRef.Plain(
                 regionId,
                 peer.range(),
                 RegionContext.newBuilder()
@@ -152,7 +154,7 @@ final class EmbeddedKvSender implements KvSender {
                         // time
                         throw new RetryableException("there was no time left to write");
                     }
-                    Q request = write.request().apply(region, RequestId.getDefaultInstance());
+                    Q request = write.request().apply(region, requestId);
                     return awaitWrite(
                             execute(write.method(), request, Context.NON_BLOCKING, write.result()),
                             write.outcome(),

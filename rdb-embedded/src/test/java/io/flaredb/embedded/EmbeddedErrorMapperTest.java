@@ -109,4 +109,17 @@ class EmbeddedErrorMapperTest {
                 .isInstanceOf(CorruptionException.class)
                 .hasMessage("the embedded store has stopped: first");
     }
+
+    @Test
+    void retriesAfterTheRangeHasChanged() {
+        var epoch = RegionError.newBuilder();
+        epoch.getEpochNotMatchBuilder();
+        var key = RegionError.newBuilder();
+        key.getKeyNotInRegionBuilder();
+
+        assertThat(EmbeddedErrorMapper.ofRegionError(epoch.build()))
+                .isInstanceOf(RetryableException.class);
+        assertThat(EmbeddedErrorMapper.ofRegionError(key.build()))
+                .isInstanceOf(RetryableException.class);
+    }
 }

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchResponse;
@@ -49,6 +50,7 @@ import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -75,6 +77,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -436,11 +439,12 @@ class ForwardingTest {
                         new LossyProxy(
                                 single.placementAddress(),
                                 db.cluster().stores().getFirst().address());
-                KvProxy proxy =
-                        new KvProxy(
+                var client =
+                        ClusterClient.connect(
                                 List.of(HostAndPort.parse(lossy.address())),
                                 InsecureChannelCredentials.create(),
-                                MAX_RESPONSE_BYTES)) {
+                                new NoRegions());
+                KvProxy proxy = new KvProxy(client, () -> 0, MAX_RESPONSE_BYTES)) {
             CompletableFuture<String> dropped = new CompletableFuture<>();
             lossy.dropNextWriteResponse(() -> dropped.complete("dropped"));
             CompletableFuture<Object> outcome = new CompletableFuture<>();
@@ -621,5 +625,17 @@ class ForwardingTest {
 
     private static ManagedChannel channelTo(String address) {
         return Grpc.newChannelBuilder(address, InsecureChannelCredentials.create()).build();
+    }
+
+    private static final class NoRegions implements ClusterClient.LocalRegions {
+        @Override
+        public @Nullable Region findLed(Bytes key) {
+            return null;
+        }
+
+        @Override
+        public <Q, R> CompletableFuture<R> execute(KvMethod<Q, R> method, Q request) {
+            throw new AssertionError();
+        }
     }
 }

@@ -55,9 +55,6 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe.
  */
 final class ConnectionLimiter {
-    /** The start of the user agent of a connection that a store opens. */
-    static final String STORE_USER_AGENT = "flaredb-store";
-
     /** The time in which a new connection can make its first call without being replaced. */
     static final Duration MIN_PENDING_TIME = Duration.ofMillis(250);
 
@@ -338,7 +335,7 @@ final class ConnectionLimiter {
                 return caller.kind() == CallerIdentity.Kind.NODE || caller.forwarded();
             }
             String userAgent = headers.get(USER_AGENT);
-            return userAgent != null && userAgent.startsWith(STORE_USER_AGENT);
+            return userAgent != null && userAgent.startsWith(RpcChannel.STORE_USER_AGENT);
         }
     }
 }

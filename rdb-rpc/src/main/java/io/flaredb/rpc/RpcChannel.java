@@ -15,6 +15,9 @@ import java.util.concurrent.TimeUnit;
  * its host name again after a failure; see {@link HostResolver}.
  */
 public final class RpcChannel {
+    /** The start of the user agent of a connection that a store opens. */
+    public static final String STORE_USER_AGENT = "flaredb-store";
+
     private static final long KEEPALIVE_SECONDS = 10;
 
     /**
@@ -45,7 +48,7 @@ public final class RpcChannel {
                         host -> List.of(InetAddress.getAllByName(host)));
         return resolver.install(
                         NettyChannelBuilder.forAddress(address.host(), address.port(), credentials))
-                .userAgent(ConnectionLimiter.STORE_USER_AGENT) // May use the reserved slots.
+                .userAgent(STORE_USER_AGENT) // May use the reserved slots.
                 .proxyDetector(target -> null) // Ignore the JVM's HTTPS proxy settings.
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
                 // Keepalive pings detect a host that disappeared without closing the connection.

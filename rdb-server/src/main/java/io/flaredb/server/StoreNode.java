@@ -3,6 +3,7 @@ package io.flaredb.server;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -48,7 +49,9 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Objects;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -79,7 +82,6 @@ public final class StoreNode implements AutoCloseable {
     private final WriteThrottle writeThrottle;
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
-    private final LeaseLookup leaseLookup;
     private final LeaseMonitor leases;
     private final KvHandler handler;
     private final HistoryRetention historyRetention;
@@ -97,6 +99,7 @@ public final class StoreNode implements AutoCloseable {
     private volatile @Nullable StoreIdentity
             assignedIdentity; // null until the store has registered
     private volatile @Nullable StoreRuntime runtime; // null until the store has joined a cluster
+    private volatile @Nullable ClusterClient cluster; // likewise
     private volatile boolean failed;
     private volatile boolean drained;
 
@@ -143,13 +146,12 @@ public final class StoreNode implements AutoCloseable {
                         options.watchLimits(),
                         options.environment(),
                         onFatal);
-        this.leaseLookup =
-                new LeaseLookup(
-                        this::regions,
-                        request -> handler().executeAsNode(KvMethod.LEASE_GET, request));
         this.leases =
                 new LeaseMonitor(
-                        engine, leaseLookup, options.environment().newMetricGroup(), onFatal);
+                        engine,
+                        new LeaseLookup(this::cluster),
+                        options.environment().newMetricGroup(),
+                        onFatal);
         this.handler =
                 new KvHandler(
                         engine,
@@ -194,11 +196,12 @@ public final class StoreNode implements AutoCloseable {
      * bootstrap replicas only once, because a replica that restarts empty under its old peer ID
      * would lose its votes and acknowledged entries.
      *
+     * @param client sends the requests of this store to other regions; the caller closes it
      * @param address the advertised {@code host:port}, or empty if the store has no network address
      * @return 0 if the store has joined. Otherwise, the number of stores that bootstrap is still
      *     waiting for; the caller must retry.
      */
-    public synchronized int join(PdClient pd, String address) {
+    public synchronized int join(PdClient pd, ClusterClient client, String address) {
         // A disk may have been mounted over the directory since the last attempt.
         engine.checkDirectoryNotReplaced();
         StoreIdentity stored = identity;
@@ -242,6 +245,8 @@ public final class StoreNode implements AutoCloseable {
             identity = joined;
         }
         policy.update(joined.clusterId(), registered.getPolicy());
+        client.bindTo(joined.clusterId());
+        cluster = client;
         runtime =
                 StoreRuntime.of(
                         dataDir,
@@ -453,9 +458,29 @@ public final class StoreNode implements AutoCloseable {
         return handler;
     }
 
-    /** Returns the component that reads the leases of all regions. */
-    public LeaseLookup leaseLookup() {
-        return leaseLookup;
+    /** Returns the client for requests to any region, and for timestamps. */
+    public ClusterClient cluster() {
+        return Objects.requireNonNull(cluster, "the store has not joined a cluster yet");
+    }
+
+    /** Returns the access to this store that its cluster client needs. */
+    public ClusterClient.LocalRegions localRegions() {
+        return new ClusterClient.LocalRegions() {
+            @Override
+            public @Nullable Region findLed(Bytes key) {
+                for (RegionPeer region : regions()) {
+                    if (region.range().contains(key) && region.isLeader()) {
+                        return region.descriptor();
+                    }
+                }
+                return null;
+            }
+
+            @Override
+            public <Q, R> CompletableFuture<R> execute(KvMethod<Q, R> method, Q request) {
+                return handler.executeAsNode(method, request);
+            }
+        };
     }
 
     /** Returns the handler for watches. */

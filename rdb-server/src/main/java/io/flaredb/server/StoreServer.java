@@ -2,6 +2,7 @@ package io.flaredb.server;
 
 import com.google.common.collect.Comparators;
 import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.TargetHostCheck;
 import io.flaredb.proto.kv.FlareKvGrpc;
@@ -69,6 +70,7 @@ public final class StoreServer implements AutoCloseable {
     private final List<HostAndPort> endpoints;
     private final GrpcPdClient pd;
     private final CheckpointFile checkpoints;
+    private final ClusterClient cluster;
     private final KvProxy proxy;
     private final PeerMonitor peers;
     private final TunnelService tunnels;
@@ -168,10 +170,15 @@ public final class StoreServer implements AutoCloseable {
                         () -> node.registration(address().toString()).build(),
                         node::storedRegions,
                         options.environment().clock()));
-        proxy =
-                new KvProxy(
+        cluster =
+                ClusterClient.connect(
                         this.endpoints,
                         options.environment().channelCredentials(),
+                        node.localRegions());
+        proxy =
+                new KvProxy(
+                        cluster,
+                        () -> node.identity().clusterId(),
                         options.readLimits().maxResponseBytes());
     }
 
@@ -342,7 +349,7 @@ public final class StoreServer implements AutoCloseable {
             String detail = "";
             try {
                 verifyAddress();
-                int missingStores = node.join(pd, address().toString());
+                int missingStores = node.join(pd, cluster, address().toString());
                 if (missingStores == 0) {
                     server.add(checkingTargetHost(node.replication(), address()));
                     server.add(
@@ -360,8 +367,6 @@ public final class StoreServer implements AutoCloseable {
                                             node.recoverer(),
                                             node.banDetector()),
                                     address()));
-                    proxy.bindTo(node.identity().clusterId());
-                    node.leaseLookup().reachClusterWith(proxy.reader());
                     node.start();
                     node.detectStalls(loops);
                     server.setHealthCondition(
@@ -518,6 +523,7 @@ public final class StoreServer implements AutoCloseable {
         }
         peers.close();
         proxy.close(); // first, because forwarded requests may be addressed to this store
+        cluster.close();
         node.drain(); // while listening, so that clients are still redirected to the new leaders
         server.stopAccepting();
         kvService.shutdownStreams();

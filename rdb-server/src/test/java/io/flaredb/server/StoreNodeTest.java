@@ -72,8 +72,8 @@ class StoreNodeTest {
     void waitsForMissingStoresBeforeBootstrap() {
         pd.missingStores = 2;
         try (StoreNode node = open()) {
-            assertThat(node.join(pd, "a:1")).isEqualTo(2);
-            assertThat(node.join(pd, "a:1")).isEqualTo(1);
+            assertThat(node.join(pd, FakeClusterClient.of(node), "a:1")).isEqualTo(2);
+            assertThat(node.join(pd, FakeClusterClient.of(node), "a:1")).isEqualTo(1);
             assertThat(node.identity().storeId()).isZero();
             start(node);
             assertThat(node.regions()).hasSize(1);
@@ -96,7 +96,8 @@ class StoreNodeTest {
     void recoversFromLostBootstrapResponseAfterRestart() {
         pd.failsAfterBootstrap = true;
         try (StoreNode node = open()) {
-            assertThatThrownBy(() -> node.join(pd, "a:1")).hasMessage("the response was lost");
+            assertThatThrownBy(() -> node.join(pd, FakeClusterClient.of(node), "a:1"))
+                    .hasMessage("the response was lost");
             assertThat(node.regions()).isEmpty();
         }
         pd.failsAfterBootstrap = false;
@@ -200,7 +201,8 @@ class StoreNodeTest {
             start(node);
         }
         try (StoreNode node = open()) {
-            assertThatThrownBy(() -> node.join(new FakePdClient(), "a:1"))
+            assertThatThrownBy(
+                            () -> node.join(new FakePdClient(), FakeClusterClient.of(node), "a:1"))
                     .isInstanceOf(PdException.class);
             assertThat(node.identity().clusterId()).isEqualTo(pd.clusterId);
             assertThat(node.storedRegions()).hasSize(1);
@@ -211,7 +213,7 @@ class StoreNodeTest {
     void doesNotJoinAClusterOfAnEarlierBuild() {
         pd.clusterVersion = 3;
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, _ -> {})) {
-            assertThatThrownBy(() -> node.join(pd, ""))
+            assertThatThrownBy(() -> node.join(pd, FakeClusterClient.of(node), ""))
                     .hasMessageStartingWith(
                             "the cluster version is 3, but this build supports only");
         }
@@ -274,7 +276,7 @@ class StoreNodeTest {
                     LOCAL_PEER);
         }
         try (StoreNode node = open()) {
-            node.join(pd, "a:1");
+            node.join(pd, FakeClusterClient.of(node), "a:1");
             node.start();
             assertThat(node.regions()).isEmpty();
         }
@@ -329,7 +331,7 @@ class StoreNodeTest {
         Region first = pd.bootstrapRegions.getFirst();
         Peer other = first.getPeers(0).toBuilder().setId(9).build();
         try (StoreNode node = open()) {
-            node.join(pd, "a:1");
+            node.join(pd, FakeClusterClient.of(node), "a:1");
             assertThatThrownBy(() ->
                             node.router()
                                     .createReplica(
@@ -374,7 +376,7 @@ class StoreNodeTest {
     }
 
     private void start(StoreNode node) {
-        assertThat(node.join(pd, "a:1")).isZero();
+        assertThat(node.join(pd, FakeClusterClient.of(node), "a:1")).isZero();
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
     }

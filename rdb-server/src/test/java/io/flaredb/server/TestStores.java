@@ -77,7 +77,7 @@ public final class TestStores implements AutoCloseable {
                         Duration.ofMillis(100),
                         loops);
         running.put(id, new Running(node, server, loops));
-        node.join(pd, server.address().toString());
+        node.join(pd, FakeClusterClient.of(node), server.address().toString());
         server.add(node.replication());
         server.add(new RegionService(node.router(), node.confChanges(), node.membershipVerifier()));
         node.start();

@@ -256,7 +256,7 @@ class DaemonCommandsTest {
         assertThat(run.exitCode()).isEqualTo(5);
         assertThat(run.err())
                 .isEqualTo(
-                        "flaredb: the placement driver at "
+                        "flaredb: placement driver at "
                                 + unusedAddress
                                 + " cannot be reached: connection refused\n");
     }
@@ -267,7 +267,7 @@ class DaemonCommandsTest {
                 InProcessDaemon store = server("store", pd.ready("ready:"))) {
             String notPd = store.ready("ready:");
             assertRejected(
-                    "the placement driver at "
+                    "placement driver at "
                             + notPd
                             + " does not support this operation; it may be another kind of server"
                             + " or an older version",

@@ -163,7 +163,7 @@ final class PdResponses {
                         + all.stream()
                                 .map(failure ->
                                         String.valueOf(failure.getMessage())
-                                                .replaceFirst("^(the )?placement driver at ", ""))
+                                                .replaceFirst("^placement driver at ", ""))
                                 .collect(Collectors.joining("; ")),
                 all.stream().anyMatch(transport::isRetryable));
     }

@@ -1,18 +1,18 @@
 package io.flaredb.server.placement;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.pd.PdChannel;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.net.connect.PdLocator;
-import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
-import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
@@ -28,21 +28,14 @@ import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.RpcChannel;
-import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;
-import io.grpc.ConnectivityState;
-import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
-import io.grpc.stub.ClientCalls;
-import io.grpc.stub.StreamObserver;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -63,25 +56,11 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     /** Limits the attempts of one call, because members may redirect to each other. */
     private static final int MAX_ATTEMPTS = 3;
 
-    /** The failures of a half-open connection, or of one to a server that took over the PD's IP. */
-    private static final Set<Status.Code> SUSPECT_CONNECTION =
-            Set.of(
-                    Status.Code.DEADLINE_EXCEEDED,
-                    Status.Code.UNIMPLEMENTED,
-                    Status.Code.FAILED_PRECONDITION);
-
-    private final ChannelCredentials credentials;
+    private final PdChannel channel;
     private final PdLocator locator;
-    private final AtomicLong refreshedNanos = new AtomicLong(System.nanoTime());
     private final AtomicLong successfulCalls = new AtomicLong();
 
     private volatile Consumer<PdCheckpoint> checkpointListener = _ -> {};
-
-    @GuardedBy("this")
-    private final Map<String, ManagedChannel> channels = new HashMap<>();
-
-    @GuardedBy("this")
-    private boolean closed;
 
     /**
      * Creates a client that connects on first use.
@@ -89,11 +68,9 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
      * @param endpoints the addresses of one or more nodes or PD members
      */
     public GrpcPdClient(List<HostAndPort> endpoints, ChannelCredentials credentials) {
-        this.credentials = credentials;
-        this.locator =
-                new PdLocator(
-                        endpoints.stream().map(HostAndPort::toString).toList(),
-                        new LocatorTransport());
+        this.channel =
+                ClusterClient.connectToPd(endpoints, credentials, RpcChannel.STORE_USER_AGENT);
+        this.locator = channel.locator();
     }
 
     /** Makes this client use only the servers of one cluster. Only the first call has an effect. */
@@ -197,9 +174,8 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     }
 
     @Override
-    public synchronized void close() {
-        closed = true;
-        channels.values().forEach(ManagedChannel::shutdownNow);
+    public void close() {
+        channel.close();
     }
 
     /**
@@ -208,17 +184,20 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
      * @throws PdException if the leader rejects the request, or if no leader responds
      */
     public <Q, R> R call(MethodDescriptor<Q, R> method, Q request) {
-        refreshIfDue();
         String leader = await(locator.leader(CALL_TIMEOUT.toNanos())).address();
         for (int attempt = 1; ; attempt++) {
             try {
                 R response =
                         awaitWhileLeader(
-                                leader, send(leader, method, request, CALL_TIMEOUT.toNanos()));
+                                leader,
+                                channel.callLeaderAt(
+                                        leader, method, request, Deadline.after(CALL_TIMEOUT)));
                 successfulCalls.incrementAndGet();
                 return response;
             } catch (PdException e) {
-                if (attempt == MAX_ATTEMPTS || Thread.currentThread().isInterrupted()) {
+                if (attempt == MAX_ATTEMPTS
+                        || e.getCause() instanceof RequestRejectedException
+                        || Thread.currentThread().isInterrupted()) {
                     throw e;
                 }
                 leader = newLeaderAfter(e, leader);
@@ -226,20 +205,13 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
         }
     }
 
-    /**
-     * Returns the leader that has replaced a failed one, or throws. A rejection is checked too: it
-     * may have come from an unrelated server that has taken over the address.
-     */
+    /** Returns the leader that has replaced a failed one, or throws. */
     private String newLeaderAfter(PdException failure, String failed) {
-        Throwable cause = failure.getCause();
-        locator.onFailure(
-                failed,
-                cause == null ? null : PdRedirect.leaderIn(Status.trailersFromThrowable(cause)));
         String leader;
         try {
-            leader = await(locator.search(CALL_TIMEOUT.toNanos())).address();
+            leader = await(locator.leader(CALL_TIMEOUT.toNanos())).address();
         } catch (PdException noLeader) {
-            throw noLeader.isRetryable() && !failure.isAddressTaken() ? noLeader : failure;
+            throw noLeader.isRetryable() ? noLeader : failure;
         }
         if (leader.equals(failed)) {
             throw failure;
@@ -251,7 +223,8 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     private <R> R awaitWhileLeader(String leader, CompletableFuture<R> response) {
         while (!completesWithin(response, LEADER_CHECK_INTERVAL)) {
             if (!locator.lastAddress().equals(leader)) {
-                throw noResponse(leader);
+                throw PdException.unreachable(
+                        "placement driver at " + leader + " has not responded");
             }
             locator.refresh();
         }
@@ -278,175 +251,19 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
             Thread.currentThread().interrupt();
             throw PdException.unreachable("interrupted while waiting for the placement driver", e);
         } catch (ExecutionException e) {
-            throw e.getCause() instanceof PdException failure
-                    ? failure
-                    : PdException.unreachable(
-                            "cannot call the placement driver: " + e.getCause(), e);
+            throw translate(Objects.requireNonNull(e.getCause()));
         }
     }
 
-    /** Updates the members, and closes the channels to former members. */
-    private void refreshIfDue() {
-        long previous = refreshedNanos.get();
-        long now = System.nanoTime();
-        if (now - previous < PdLocator.REFRESH_INTERVAL.toNanos()
-                || !refreshedNanos.compareAndSet(previous, now)) {
-            return;
+    private static PdException translate(Throwable failure) {
+        String message = String.valueOf(failure.getMessage());
+        if (!(failure instanceof RequestRejectedException)) {
+            return PdException.unreachable(message, failure);
         }
-        Set<String> inUse = locator.addresses();
-        synchronized (this) {
-            Map.copyOf(channels)
-                    .forEach((address, channel) -> {
-                        if (!inUse.contains(address)) {
-                            discard(address, channel);
-                        }
-                    });
-        }
-        locator.refresh();
-    }
-
-    private synchronized ManagedChannel channel(String address) {
-        if (closed) {
-            throw PdException.unreachable("the store is shutting down");
-        }
-        return channels.computeIfAbsent(
-                address,
-                key -> RpcChannel.to(HostAndPort.parseReachable(key), credentials).build());
-    }
-
-    private synchronized void discard(String address, ManagedChannel channel) {
-        channels.remove(address, channel);
-        channel.shutdown();
-    }
-
-    /** Starts one call. The future fails with a {@link PdException}. */
-    private <Q, R> CompletableFuture<R> send(
-            String address, MethodDescriptor<Q, R> method, Q request, long timeoutNanos) {
-        ManagedChannel channel = channel(address);
-        // Skip gRPC's reconnect backoff, so that the next call reaches a restarted PD.
-        if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-            channel.resetConnectBackoff();
-        }
-        CompletableFuture<R> result = new CompletableFuture<>();
-        ClientCalls.asyncUnaryCall(
-                PdRedirect.withoutForwarding(channel)
-                        .newCall(
-                                method,
-                                CallOptions.DEFAULT.withDeadlineAfter(
-                                        timeoutNanos, TimeUnit.NANOSECONDS)),
-                request,
-                new StreamObserver<R>() {
-                    @Override
-                    public void onNext(R response) {
-                        result.complete(response);
-                    }
-
-                    @Override
-                    public void onError(Throwable error) {
-                        Status.Code code = Status.fromThrowable(error).getCode();
-                        if (code == Status.Code.INTERNAL) {
-                            // The channel may have failed permanently (grpc/grpc-java issue 6421).
-                            discard(address, channel);
-                        } else if (SUSPECT_CONNECTION.contains(code)) {
-                            channel.enterIdle(); // the next call resolves the name and reconnects
-                        }
-                        result.completeExceptionally(translate(address, error));
-                    }
-
-                    @Override
-                    public void onCompleted() {
-                        if (!result.isDone()) {
-                            result.completeExceptionally(noResponse(address));
-                        }
-                    }
-                });
-        return result;
-    }
-
-    private static PdException noResponse(String address) {
-        return PdException.unreachable("the placement driver at " + address + " has not responded");
-    }
-
-    private final class LocatorTransport implements PdLocator.Transport {
-        @Override
-        public CompletableFuture<GetClusterInfoResponse> clusterInfo(
-                String address, long timeoutNanos) {
-            return send(
-                    address,
-                    PlacementDriverGrpc.getGetClusterInfoMethod(),
-                    GetClusterInfoRequest.getDefaultInstance(),
-                    timeoutNanos);
-        }
-
-        @Override
-        public RuntimeException noResponse(String address) {
-            return GrpcPdClient.noResponse(address);
-        }
-
-        @Override
-        public RuntimeException otherCluster(String address, long clusterId, long boundClusterId) {
-            synchronized (GrpcPdClient.this) { // that server may have the PD's former IP address
-                ManagedChannel channel = channels.get(address);
-                if (channel != null) {
-                    discard(address, channel);
-                }
-            }
-            return PdException.rejected(
-                    "the placement driver at %s belongs to cluster %s, but this store belongs to cluster %s; check the endpoints and the data directory; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'"
-                            .formatted(
-                                    address,
-                                    Long.toUnsignedString(clusterId),
-                                    Long.toUnsignedString(boundClusterId)));
-        }
-
-        @Override
-        public RuntimeException failure(String message, boolean retryable) {
-            return retryable ? PdException.unreachable(message) : PdException.rejected(message);
-        }
-
-        @Override
-        public boolean isRetryable(Throwable failure) {
-            return failure instanceof PdException e && e.isRetryable();
-        }
-    }
-
-    private static PdException translate(String address, Throwable e) {
-        Status status = Status.fromThrowable(e);
-        String subject = "the placement driver at " + address;
-        return switch (status.getCode()) {
-            case ALREADY_EXISTS ->
-                    PdException.addressTaken(
-                            subject + " rejected the request: " + status.getDescription(), e);
-            case FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND ->
-                    PdException.rejected(
-                            subject + " rejected the request: " + status.getDescription(), e);
-            case UNIMPLEMENTED ->
-                    PdException.unsupported(
-                            subject
-                                    + " does not support this operation; it may be another kind of"
-                                    + " server or an older version",
-                            e);
-            case OK,
-                    CANCELLED,
-                    UNKNOWN,
-                    DEADLINE_EXCEEDED,
-                    PERMISSION_DENIED,
-                    RESOURCE_EXHAUSTED,
-                    ABORTED,
-                    OUT_OF_RANGE,
-                    INTERNAL,
-                    UNAVAILABLE,
-                    DATA_LOSS,
-                    UNAUTHENTICATED ->
-                    PdException.unreachable(subject + " " + describeFailure(status), e);
+        return switch (Status.fromThrowable(failure).getCode()) {
+            case ALREADY_EXISTS -> PdException.addressTaken(message, failure);
+            case UNIMPLEMENTED -> PdException.unsupported(message, failure);
+            default -> PdException.rejected(message, failure);
         };
-    }
-
-    /** Describes a failed call in the same words as the Java client. */
-    static String describeFailure(Status status) {
-        String reason = ConnectFailures.describe(status);
-        return reason != null
-                ? "cannot be reached: " + reason
-                : "did not respond: " + status.getCode() + " " + status.getDescription();
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.server.placement;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.CreateReplicaRequest;
@@ -143,7 +144,7 @@ public record GrpcStoreAdminClient(
                                     isRejection(e.getStatus())
                                             ? "rejected the request: "
                                                     + e.getStatus().getDescription()
-                                            : GrpcPdClient.describeFailure(e.getStatus())),
+                                            : describeFailure(e.getStatus())),
                     e);
         } finally {
             channel.shutdownNow();
@@ -153,5 +154,13 @@ public record GrpcStoreAdminClient(
     private static boolean isRejection(Status status) {
         return status.getCode() == Status.Code.INVALID_ARGUMENT
                 || status.getCode() == Status.Code.FAILED_PRECONDITION;
+    }
+
+    /** Describes a failed call in the same words as the Java client. */
+    private static String describeFailure(Status status) {
+        String reason = ConnectFailures.describe(status);
+        return reason != null
+                ? "cannot be reached: " + reason
+                : "did not respond: " + status.getCode() + " " + status.getDescription();
     }
 }

@@ -1,7 +1,6 @@
 package io.flaredb.server.proxy;
 
-import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
-import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+import static io.flaredb.rpc.ByteStrings.toProto;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -12,10 +11,8 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.retry.Deadline;
-import io.flaredb.client.internal.spi.WatchTransport;
-import io.flaredb.client.internal.watcher.RangeWatcher;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.internal.watcher.WatchConsumer;
-import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
@@ -55,8 +52,7 @@ final class ForwardedWatch implements WatchStream {
     private static final int LARGE_RESPONSE_BYTES = 8 * 1024;
 
     private final WatchProxy proxy;
-    private final WatchManager manager;
-    private final WatchTransport transport;
+    private final ClusterClient cluster;
     private final Timer timer;
     private final Function<Throwable, RequestFailure> classifier;
     private final CallerIdentity caller;
@@ -64,6 +60,7 @@ final class ForwardedWatch implements WatchStream {
 
     // The following fields are guarded by this.
     private final WatchResponse.Builder response = WatchResponse.newBuilder();
+    private KeyRange range = KeyRange.ALL; // set by start()
     private int responseBytes;
     private @Nullable Upstream upstream; // null while suspended
     private @Nullable WatchCursor cursor; // after the last event; null until established
@@ -73,15 +70,13 @@ final class ForwardedWatch implements WatchStream {
 
     ForwardedWatch(
             WatchProxy proxy,
-            WatchManager manager,
-            WatchTransport transport,
+            ClusterClient cluster,
             Timer timer,
             Function<Throwable, RequestFailure> classifier,
             CallerIdentity caller,
             WatchProxy.Call call) {
         this.proxy = proxy;
-        this.manager = manager;
-        this.transport = transport;
+        this.cluster = cluster;
         this.timer = timer;
         this.classifier = classifier;
         this.caller = caller;
@@ -94,7 +89,7 @@ final class ForwardedWatch implements WatchStream {
 
     synchronized void start(WatchRequest request) {
         try {
-            KeyRange range =
+            range =
                     new KeyRange(
                             bound("start_key", request.getStartKey()),
                             bound("end_key", request.getEndKey()));
@@ -110,7 +105,7 @@ final class ForwardedWatch implements WatchStream {
                         request.getInitialState()
                                 ? WatchOptions.DEFAULT.withInitialState()
                                 : WatchOptions.DEFAULT;
-                startUpstream(range, from == null ? options : options.from(from));
+                startUpstream(from == null ? options : options.from(from));
                 timer.after(TICK_NANOS, this::tick);
             }
         } catch (InvalidRequestException e) {
@@ -124,11 +119,11 @@ final class ForwardedWatch implements WatchStream {
                     "%s is %d bytes; the maximum is %d"
                             .formatted(field, key.size(), SizeLimits.MAX_BOUND_BYTES));
         }
-        return toBytes(key);
+        return Bytes.wrap(key.toByteArray());
     }
 
-    private void startUpstream(KeyRange range, WatchOptions options) {
-        Upstream started = new Upstream(range, options);
+    private void startUpstream(WatchOptions options) {
+        Upstream started = new Upstream(options);
         upstream = started;
         started.watcher
                 .start(Deadline.after(START_TIMEOUT))
@@ -193,7 +188,7 @@ final class ForwardedWatch implements WatchStream {
         } else if (upstream != null) {
             upstream.watcher.resume();
         } else if (cursor != null) {
-            startUpstream(cursor.range(), WatchOptions.DEFAULT.from(cursor));
+            startUpstream(WatchOptions.DEFAULT.from(cursor));
         }
     }
 
@@ -250,12 +245,12 @@ final class ForwardedWatch implements WatchStream {
 
     /** One run of the watcher. Its callbacks have no effect after it has been closed. */
     private final class Upstream implements WatchConsumer {
-        private final RangeWatcher watcher;
+        private final WatchConsumer.Source watcher;
         private @Nullable String disconnection; // the reason, while a region is unreachable
         private int disconnectedTicks;
 
-        Upstream(KeyRange range, WatchOptions options) {
-            this.watcher = manager.newWatcher(transport, range, options, this);
+        Upstream(WatchOptions options) {
+            this.watcher = cluster.newWatcher(range, options, KvProxy.userOf(caller), this);
         }
 
         @Override

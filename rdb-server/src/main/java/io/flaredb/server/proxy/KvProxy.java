@@ -1,8 +1,5 @@
 package io.flaredb.server.proxy;
 
-import com.google.common.cache.CacheBuilder;
-import com.google.common.cache.CacheLoader;
-import com.google.common.cache.LoadingCache;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.AccessDeniedException;
@@ -13,17 +10,12 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.session.SessionExpiredException;
-import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.transport.ClientIdentity;
-import io.flaredb.client.metrics.ClientMetrics;
-import io.flaredb.net.HostAndPort;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.admission.TieredMemoryBudget;
@@ -34,14 +26,10 @@ import io.flaredb.server.request.RequestForwarder;
 import io.flaredb.server.request.Responder;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchLimits;
-import io.grpc.ChannelCredentials;
-import io.grpc.Context;
 import java.time.Duration;
-import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
-import java.util.stream.Collectors;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -62,83 +50,46 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     private static final int RESPONSE_TIME_DIVISOR = 10;
 
-    private static final int MAX_WRITERS = 1_024;
     private static final Duration STOP_GRACE = Duration.ofSeconds(2);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
     private static final String SHUTTING_DOWN = "the store is shutting down; use another node";
 
-    private final Timer timer = new Timer("proxy-timer");
-    private final RemoteBackend cluster;
-
-    /**
-     * Assigns request IDs, by caller name. With shared sessions, one user could make the proxy
-     * replace the sessions of the others.
-     */
-    private final LoadingCache<String, KvSender> writers;
-
+    private final ClusterClient cluster;
+    private final LongSupplier ownClusterId;
     private final TieredMemoryBudget budget;
     private final int maxResponseBytes;
     private volatile @Nullable WatchProxy watches;
-    private volatile long clusterId;
     private volatile boolean closed;
 
     /**
-     * Creates the proxy. It opens connections on first use.
+     * Creates the proxy.
      *
-     * @param endpoints the addresses of the placement driver
      * @param maxResponseBytes the size at which a scan or batch get ends its page
      */
-    public KvProxy(
-            List<HostAndPort> endpoints, ChannelCredentials credentials, int maxResponseBytes) {
-        this(endpoints, credentials, maxResponseBytes, HeapBudget.FORWARDED_REQUESTS.bytes());
+    public KvProxy(ClusterClient cluster, LongSupplier clusterId, int maxResponseBytes) {
+        this(cluster, clusterId, maxResponseBytes, HeapBudget.FORWARDED_REQUESTS.bytes());
     }
 
     /** Creates a proxy with a custom memory budget. Visible for tests. */
     KvProxy(
-            List<HostAndPort> endpoints,
-            ChannelCredentials credentials,
+            ClusterClient cluster,
+            LongSupplier clusterId,
             int maxResponseBytes,
             long maxInFlightBytes) {
-        this.cluster =
-                new RemoteBackend(
-                        endpoints.stream()
-                                .map(HostAndPort::toString)
-                                .collect(Collectors.joining(",")),
-                        /* endpointsOnly= */ false,
-                        new ClientIdentity(credentials, null),
-                        ClientMetrics.NONE,
-                        timer);
-        this.writers =
-                CacheBuilder.newBuilder()
-                        .maximumSize(MAX_WRITERS)
-                        .build(CacheLoader.from(cluster::kvWithOwnSessions));
+        this.cluster = cluster;
+        this.ownClusterId = clusterId;
         this.budget = new TieredMemoryBudget(maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
     }
 
-    /** Restricts the proxy to the store's cluster. Call it before the first request. */
-    public void bindTo(long clusterId) {
-        cluster.bindTo(clusterId);
-        this.clusterId = clusterId;
-    }
-
-    /** Returns a sender for the reads that the store makes itself, as a node. */
-    public KvSender reader() {
-        return cluster.coordinationKv();
-    }
-
     /**
      * Creates the proxy for watches, which shares the routes and connections of this proxy and is
-     * closed with it. Call it once, after {@link #bindTo}.
+     * closed with it. Call it once.
      */
     public WatchProxy newWatchProxy(WatchLimits limits, WatchHandler handler) {
         WatchProxy created =
                 new WatchProxy(
-                        cluster,
-                        timer,
-                        limits,
-                        handler,
-                        error -> classify(KvMethod.CAS_SCAN, error));
+                        cluster, limits, handler, error -> classify(KvMethod.CAS_SCAN, error));
         watches = created;
         return created;
     }
@@ -146,6 +97,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     @Override
     public <Q, R> void forward(
             KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
+        long clusterId = ownClusterId.getAsLong();
         long expectedCluster = method.context(request).getClusterId();
         if (expectedCluster != 0 && expectedCluster != clusterId) {
             responder.fail(
@@ -174,7 +126,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         Deadline deadline =
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
         PageAllowance page = new PageAllowance(budget.shared(), deadline, maxResponseBytes);
-        Futures.started(() -> start(method, request, context.caller(), deadline, page))
+        cluster.send(method, request, userOf(context.caller()), page, deadline)
                 .whenComplete((response, error) -> {
                     page.release();
                     reserved.release(sizeBytes);
@@ -199,38 +151,14 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         return Duration.ofNanos(Math.min(nanos - responseNanos, MAX_TIMEOUT.toNanos()));
     }
 
-    private <Q, R> CompletableFuture<R> start(
-            KvMethod<Q, R> method,
-            Q request,
-            CallerIdentity caller,
-            Deadline deadline,
-            PageAllowance page) {
-        // Requests share route lookups and streams, which must not end with this caller's call.
-        Context callerContext = Context.ROOT.attach();
-        try {
-            KvSender sender = senderFor(method, request, caller);
-            if (caller.kind() == CallerIdentity.Kind.USER) {
-                sender = new OnBehalfOfSender(caller, sender);
-            }
-            return new ForwardedRequest(sender, deadline, page).start(method, request);
-        } finally {
-            Context.ROOT.detach(callerContext);
-        }
-    }
-
-    private <Q> KvSender senderFor(KvMethod<Q, ?> method, Q request, CallerIdentity caller) {
-        return switch (method.kind()) {
-            case READ ->
-                    method.context(request).getStaleRead() ? cluster.kv().stale() : cluster.kv();
-            case WRITE -> {
-                RequestId id = RequestFields.requestId(request);
-                yield id.equals(RequestId.getDefaultInstance())
-                        ? writers.getUnchecked(caller.name())
-                        : cluster.kv(id);
-            }
-            case REPEATABLE -> cluster.coordinationKv();
-            case RESOLVE -> cluster.kv();
-        };
+    /** Returns the context that makes a region check the caller's permissions, not this store's. */
+    static RegionContext userOf(CallerIdentity caller) {
+        return caller.kind() == CallerIdentity.Kind.USER
+                ? RegionContext.newBuilder()
+                        .setOnBehalfOf(caller.name())
+                        .setOnBehalfOfTokenId(caller.tokenId())
+                        .build()
+                : RegionContext.getDefaultInstance();
     }
 
     /** Applies the rules of a local request if callers are not reading their responses. */
@@ -302,7 +230,8 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     }
 
     /**
-     * Rejects new requests, waits up to 2 s for those in flight, and fails the rest. Idempotent.
+     * Rejects new requests, and waits up to 2 s for those in flight. Closing the cluster client
+     * then fails the rest. Idempotent.
      */
     @Override
     public void close() {
@@ -316,7 +245,5 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         while (!budget.isEmpty() && !grace.isExpired()) {
             LockSupport.parkNanos(POLL_INTERVAL_NANOS);
         }
-        cluster.close();
-        timer.close();
     }
 }

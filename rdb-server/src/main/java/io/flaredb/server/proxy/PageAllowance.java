@@ -1,6 +1,7 @@
 package io.flaredb.server.proxy;
 
 import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.server.admission.RequestMemoryBudget;
 
 /**
@@ -9,7 +10,7 @@ import io.flaredb.server.admission.RequestMemoryBudget;
  *
  * <p>The steps of a read run sequentially, so the fields need no lock.
  */
-final class PageAllowance {
+final class PageAllowance implements ClusterClient.PageLimit {
     private final RequestMemoryBudget budget;
     private final Deadline deadline;
     private final int maxBytes;
@@ -21,17 +22,14 @@ final class PageAllowance {
         this.maxBytes = maxBytes;
     }
 
-    /** Returns whether a response of this size is allowed. */
-    boolean fits(long sizeBytes) {
+    @Override
+    public boolean fits(long sizeBytes) {
         return sizeBytes <= maxBytes;
     }
 
-    /**
-     * Returns whether the read may send another request. It may not after half of its timeout.
-     *
-     * @param heldBytes the size of the entries that the read keeps in the meantime
-     */
-    boolean tryContinue(long heldBytes) {
+    /** A read may not continue after half of its timeout. */
+    @Override
+    public boolean tryContinue(long heldBytes) {
         release();
         if (deadline.remainingNanos() < deadline.timeoutNanos() / 2
                 || (heldBytes > 0 && !budget.tryReserve(heldBytes))) {

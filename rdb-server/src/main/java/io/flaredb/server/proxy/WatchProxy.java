@@ -3,10 +3,7 @@ package io.flaredb.server.proxy;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.retry.Deadline;
-import io.flaredb.client.internal.spi.Backend;
-import io.flaredb.client.internal.spi.WatchTransport;
-import io.flaredb.client.internal.watcher.WatchManager;
-import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -43,9 +40,8 @@ public final class WatchProxy {
             new RequestFailure(
                     Code.UNAVAILABLE, "the store is shutting down; resume on another node", null);
 
-    private final Backend cluster;
-    private final WatchManager manager;
-    private final Timer timer;
+    private final ClusterClient cluster;
+    private final Timer timer = new Timer("watch-proxy-timer");
     private final WatchLimits limits;
     private final WatchHandler handler;
     private final Function<Throwable, RequestFailure> classifier;
@@ -71,14 +67,11 @@ public final class WatchProxy {
     }
 
     WatchProxy(
-            Backend cluster,
-            Timer timer,
+            ClusterClient cluster,
             WatchLimits limits,
             WatchHandler handler,
             Function<Throwable, RequestFailure> classifier) {
         this.cluster = cluster;
-        this.manager = WatchManager.forNonBlockingListeners(cluster, timer, ClientMetrics.NONE);
-        this.timer = timer;
         this.limits = limits;
         this.handler = handler;
         this.classifier = classifier;
@@ -86,9 +79,7 @@ public final class WatchProxy {
 
     /** Starts a watch, and reports everything to the call, including an invalid request. */
     public WatchStream open(WatchRequest request, CallerIdentity caller, Call call) {
-        ForwardedWatch watch =
-                new ForwardedWatch(
-                        this, manager, transportFor(caller), timer, classifier, caller, call);
+        ForwardedWatch watch = new ForwardedWatch(this, cluster, timer, classifier, caller, call);
         RequestFailure rejection = admit(watch);
         if (rejection == null) {
             watch.start(request);
@@ -101,18 +92,6 @@ public final class WatchProxy {
     /** Returns the denial if the caller may not read the whole range, or else null. */
     @Nullable RequestFailure findDenial(CallerIdentity caller, KeyRange range) {
         return handler.findForwardingDenial(caller, range);
-    }
-
-    private WatchTransport transportFor(CallerIdentity caller) {
-        WatchTransport transport = cluster.watches();
-        if (caller.kind() != CallerIdentity.Kind.USER) {
-            return transport;
-        }
-        return (key, request, deadline) ->
-                transport.open(
-                        key,
-                        region -> request.apply(OnBehalfOfSender.withUser(region, caller)),
-                        deadline);
     }
 
     private synchronized @Nullable RequestFailure admit(ForwardedWatch watch) {
@@ -189,7 +168,7 @@ public final class WatchProxy {
             LockSupport.parkNanos(POLL_INTERVAL_NANOS);
         }
         open.forEach(ForwardedWatch::reset);
-        manager.close();
+        timer.close();
     }
 
     private synchronized boolean hasWatches() {

@@ -1,6 +1,6 @@
 package io.flaredb.server.request;
 
-import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+import static io.flaredb.rpc.ByteStrings.toProto;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;

@@ -4,8 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
+import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletionException;
@@ -23,12 +26,20 @@ class LeaseLookupTest {
             stores.startWithLeaseReads(2);
             long leaderId = stores.awaitStableLeader().self().getStoreId();
             StoreNode leader = stores.node(leaderId);
-            assertThat(leader.leaseLookup().findEnded(UNKNOWN).join()).containsAll(UNKNOWN);
+            // The PD is unreachable, which must not affect the leases that the store leads.
+            try (var cluster =
+                    ClusterClient.connect(
+                            List.of(HostAndPort.parse("127.0.0.1:1")),
+                            InsecureChannelCredentials.create(),
+                            leader.localRegions())) {
+                var lookup = new LeaseLookup(() -> cluster);
+                assertThat(lookup.findEnded(UNKNOWN).join()).containsAll(UNKNOWN);
 
-            stores.stop(3 - leaderId);
+                stores.stop(3 - leaderId);
 
-            assertThatThrownBy(leader.leaseLookup().findEnded(UNKNOWN)::join)
-                    .isInstanceOf(CompletionException.class);
+                assertThatThrownBy(lookup.findEnded(UNKNOWN)::join)
+                        .isInstanceOf(CompletionException.class);
+            }
         }
     }
 }

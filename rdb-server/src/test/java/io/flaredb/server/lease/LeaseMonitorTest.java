@@ -1,31 +1,24 @@
 package io.flaredb.server.lease;
 
-import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.retry.Deadline;
-import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.KvWrite;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CasPutResponse;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.LeaseGetRequest;
-import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseReleaseResponse;
-import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.DirectCalls;
+import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -41,10 +34,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.BiFunction;
-import java.util.function.Function;
 import java.util.stream.IntStream;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -60,46 +50,22 @@ class LeaseMonitorTest {
     private static final Bytes OTHER_LEASE = Bytes.utf8("0000000000000002");
 
     /** The region of the leases. It reads a lease immediately, but its response can be delayed. */
-    private static final class LeaseRegion implements KvSender {
-        private record Ref(long regionId, KeyRange range, RegionContext context)
-                implements RegionRef {}
-
-        private static final RegionRef REGION =
-                new Ref(
-                        9,
-                        new KeyRange(Bytes.EMPTY, FIRST_KEY),
-                        RegionContext.getDefaultInstance());
-
+    private final class LeaseRegion extends FakeClusterClient {
         final Set<Bytes> ended = ConcurrentHashMap.newKeySet();
         volatile long remainingMillis = 60_000;
         volatile CompletableFuture<Void> delivery = CompletableFuture.completedFuture(null);
 
-        @Override
-        public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
-            return CompletableFuture.completedFuture(REGION);
+        LeaseRegion() {
+            super(() -> node);
         }
 
         @Override
-        @SuppressWarnings("unchecked") // the store sends only LeaseGet
-        public <Q, R, T> CompletableFuture<T> read(
-                KvMethod<Q, R> method,
-                Bytes key,
-                Function<RegionRef, Q> request,
-                BiFunction<RegionRef, R, T> result,
-                Deadline deadline) {
-            var response = LeaseGetResponse.newBuilder();
-            for (ByteString id : ((LeaseGetRequest) request.apply(REGION)).getLeaseIdsList()) {
-                response.addLeasesBuilder()
-                        .setTtlMs(ended.contains(toBytes(id)) ? 0 : 60_000)
-                        .setRemainingMs(remainingMillis);
-            }
-            return delivery.thenApply(_ -> result.apply(REGION, (R) response.build()));
-        }
-
-        @Override
-        public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
-                KvWrite<Q, R, T> write, Deadline deadline) {
-            throw new AssertionError("the store must only read");
+        protected CompletableFuture<LeaseStatus> readLease(Bytes id) {
+            var status =
+                    LeaseStatus.newBuilder()
+                            .setTtlMs(ended.contains(id) ? 0 : 60_000)
+                            .setRemainingMs(remainingMillis);
+            return delivery.thenApply(_ -> status.build());
         }
     }
 
@@ -117,8 +83,7 @@ class LeaseMonitorTest {
                         StoreOptions.defaults()
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20)),
                         _ -> {});
-        node.join(pd, "127.0.0.1:1");
-        node.leaseLookup().reachClusterWith(leases);
+        node.join(pd, leases, "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         region = node.regions().iterator().next();
@@ -292,13 +257,7 @@ class LeaseMonitorTest {
         List<Bytes> keys = attachUnchecked("many", 2_500, LEASE);
         attachUnchecked("other", 3, OTHER_LEASE);
         LeaseRegion view = new LeaseRegion(); // the store's own monitor does not learn of the end
-        LeaseLookup lookup =
-                new LeaseLookup(
-                        node::regions,
-                        _ -> {
-                            throw new AssertionError("the leases are remote");
-                        });
-        lookup.reachClusterWith(view);
+        LeaseLookup lookup = new LeaseLookup(() -> view);
         for (int budgetBytes : new int[] {1 << 20, 10 * AttachmentIndex.KEY_OVERHEAD_BYTES}) {
             try (var monitor =
                     new LeaseMonitor(
@@ -335,7 +294,7 @@ class LeaseMonitorTest {
         try (var monitor =
                 new LeaseMonitor(
                         node.engine(),
-                        node.leaseLookup(),
+                        new LeaseLookup(node::cluster),
                         ServerEnvironment.DEFAULT.newMetricGroup(),
                         _ -> {})) {
             ScanPage<Bytes> first = monitor.keys(LEASE, List.of(region.range()));

@@ -3,10 +3,13 @@ package io.flaredb.server.proxy;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawPutResponse;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -16,6 +19,7 @@ import io.grpc.InsecureChannelCredentials;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -27,16 +31,17 @@ class KvProxyTest {
     /** Much shorter than the timeout of the requests. */
     private static final Duration WAIT = Duration.ofSeconds(30);
 
-    private final KvProxy proxy =
-            new KvProxy(
+    private final ClusterClient cluster =
+            ClusterClient.connect(
                     List.of(HostAndPort.parse("127.0.0.1:1")),
                     InsecureChannelCredentials.create(),
-                    1 << 20,
-                    1);
+                    new NoRegions());
+    private final KvProxy proxy = new KvProxy(cluster, () -> 0, 1 << 20, 1);
 
     @AfterEach
     void close() {
         proxy.close();
+        cluster.close();
     }
 
     @Test
@@ -67,6 +72,7 @@ class KvProxyTest {
     void closeFailsRequestsInFlightAndRejectsNewOnes() {
         Put inFlight = put();
         proxy.close();
+        cluster.close();
 
         for (Put each : new Put[] {inFlight, put()}) {
             assertThat(each.failure)
@@ -131,6 +137,18 @@ class KvProxyTest {
         @Override
         public void fail(RequestFailure reason) {
             failure.complete(reason);
+        }
+    }
+
+    private static final class NoRegions implements ClusterClient.LocalRegions {
+        @Override
+        public @Nullable Region findLed(Bytes key) {
+            return null;
+        }
+
+        @Override
+        public <Q, R> CompletableFuture<R> execute(KvMethod<Q, R> method, Q request) {
+            throw new AssertionError();
         }
     }
 }

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -54,7 +55,7 @@ class ConfChangeCoordinatorTest {
     @BeforeEach
     void start() {
         node = StoreNode.open(dataDir, StoreOptions.defaults(), failure -> {});
-        node.join(new FakePdClient(), "127.0.0.1:1");
+        node.join(new FakePdClient(), FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         region = node.regions().iterator().next();

@@ -38,6 +38,7 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.VersionedEntry;
 import io.flaredb.server.DirectCalls;
+import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -73,7 +74,10 @@ class KvOperationsTest {
     void start() {
         ReadLimits limits = new ReadLimits(2, 100, 1 << 20, MAX_RESPONSE_BYTES, 1 << 20);
         node = StoreNode.open(dataDir, StoreOptions.defaults().withReadLimits(limits), _ -> {});
-        node.join(FakePdClient.ofRange(copyFromUtf8("b"), copyFromUtf8("m")), "127.0.0.1:1");
+        node.join(
+                FakePdClient.ofRange(copyFromUtf8("b"), copyFromUtf8("m")),
+                FakeClusterClient.of(node),
+                "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         context = DirectCalls.contextOf(node.regionOf(Bytes.utf8("b")));

@@ -7,6 +7,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -41,7 +42,7 @@ final class GrpcStoreFixture implements AutoCloseable {
             ReadLimits limits,
             Consumer<Throwable> onFatal) {
         node = StoreNode.open(dataDir, options.withReadLimits(limits), onFatal);
-        node.join(pd, "127.0.0.1:1");
+        node.join(pd, FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         EventLoops loops = new EventLoops();

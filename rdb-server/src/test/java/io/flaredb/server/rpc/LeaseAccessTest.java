@@ -25,6 +25,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.DirectCalls;
+import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -66,7 +67,7 @@ class LeaseAccessTest {
                                                 .withAccessControl(access)
                                                 .withMeterRegistry(meters)),
                         _ -> {});
-        node.join(new FakePdClient(), "127.0.0.1:1");
+        node.join(new FakePdClient(), FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         context = DirectCalls.contextOf(node.regions().iterator().next());

@@ -25,6 +25,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
@@ -85,7 +86,7 @@ class WatchHandlerTest {
                                         .withClock(clock)
                                         .withAccessControl(access));
         node = StoreNode.open(dir, options, _ -> {});
-        node.join(pd, "");
+        node.join(pd, FakeClusterClient.of(node), "");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
     }

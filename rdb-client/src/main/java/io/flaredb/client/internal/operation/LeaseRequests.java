@@ -36,6 +36,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -86,15 +87,23 @@ public final class LeaseRequests {
 
     /** Returns the state of each lease. */
     public CompletableFuture<List<LeaseStatus>> get(List<Bytes> ids) {
+        return statusRequest().send(ids);
+    }
+
+    /** Reports the state of each lease as soon as its region has responded. */
+    public CompletableFuture<Void> get(List<Bytes> ids, BiConsumer<Bytes, LeaseStatus> each) {
+        return statusRequest().sendByRegion(ids, each);
+    }
+
+    private PerLeaseRequest<LeaseGetRequest, LeaseGetResponse, LeaseStatus> statusRequest() {
         return new PerLeaseRequest<>(
-                        KvMethod.LEASE_GET,
-                        (context, part) ->
-                                LeaseGetRequest.newBuilder()
-                                        .setContext(context)
-                                        .addAllLeaseIds(part)
-                                        .build(),
-                        LeaseGetResponse::getLeasesList)
-                .send(ids);
+                KvMethod.LEASE_GET,
+                (context, part) ->
+                        LeaseGetRequest.newBuilder()
+                                .setContext(context)
+                                .addAllLeaseIds(part)
+                                .build(),
+                LeaseGetResponse::getLeasesList);
     }
 
     /** Ends a lease, and then deletes its keys in all regions, even if it had already ended. */
@@ -256,7 +265,6 @@ public final class LeaseRequests {
         private final KvMethod<Q, R> method;
         private final BiFunction<RegionContext, List<ByteString>, Q> request;
         private final Function<R, List<T>> decoder;
-        private final Map<Bytes, T> results = new ConcurrentHashMap<>();
 
         PerLeaseRequest(
                 KvMethod<Q, R> method,
@@ -269,24 +277,25 @@ public final class LeaseRequests {
 
         /** Returns the results in the order of the IDs. */
         CompletableFuture<List<T>> send(List<Bytes> ids) {
-            return sendByRegion(ids.stream().distinct().toList())
+            Map<Bytes, T> results = new ConcurrentHashMap<>();
+            return sendByRegion(ids.stream().distinct().toList(), results::put)
                     .thenApply(done ->
                             ids.stream()
                                     .map(id -> Objects.requireNonNull(results.get(id)))
                                     .toList());
         }
 
-        private CompletableFuture<Void> sendByRegion(List<Bytes> ids) {
+        private CompletableFuture<Void> sendByRegion(List<Bytes> ids, BiConsumer<Bytes, T> each) {
             return KeyPartitioner.group(kv, ids, id -> id, deadline)
                     .thenCompose(groups ->
                             CompletableFuture.allOf(
                                     groups.stream()
-                                            .map(this::sendGroup)
+                                            .map(group -> sendGroup(group, each))
                                             .toArray(CompletableFuture<?>[]::new)));
         }
 
         /** Sends the IDs that are in the region of the first one, and then any others. */
-        private CompletableFuture<Void> sendGroup(List<Bytes> ids) {
+        private CompletableFuture<Void> sendGroup(List<Bytes> ids, BiConsumer<Bytes, T> each) {
             return kv.read(
                             method,
                             ids.get(0),
@@ -299,9 +308,9 @@ public final class LeaseRequests {
                             (region, response) -> byId(idsIn(region, ids), decoder.apply(response)),
                             deadline)
                     .thenCompose(part -> {
-                        results.putAll(part);
+                        part.forEach(each);
                         return sendByRegion(
-                                ids.stream().filter(id -> !part.containsKey(id)).toList());
+                                ids.stream().filter(id -> !part.containsKey(id)).toList(), each);
                     });
         }
 

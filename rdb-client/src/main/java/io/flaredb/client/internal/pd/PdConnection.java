@@ -28,12 +28,12 @@ import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Sends single attempts to the leader of the placement driver, and tracks it. Thread-safe. */
-final class PdConnection implements PdLocator.Transport {
+sealed class PdConnection implements PdLocator.Transport permits StorePdConnection {
     /** A call that fails after this long is treated as timed out. */
     private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
 
-    private final ChannelPool channels;
-    private final Timer timer;
+    final ChannelPool channels;
+    final Timer timer;
     private final PdLocator locator;
 
     PdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
@@ -55,7 +55,7 @@ final class PdConnection implements PdLocator.Transport {
                 });
     }
 
-    PdLocator locator() {
+    public PdLocator locator() {
         return locator;
     }
 
@@ -92,16 +92,18 @@ final class PdConnection implements PdLocator.Transport {
             MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
         return locator.leader(deadline.remainingNanos())
                 .thenCompose(leader ->
-                        call(
-                                        leader.address(),
-                                        method,
-                                        request.apply(leader.info().getClusterId()),
-                                        deadline.remainingNanos())
-                                .exceptionallyCompose(error ->
-                                        onLeaderFailed(
-                                                leader.address(),
-                                                Futures.unwrap(error),
-                                                deadline)));
+                        callLeaderAt(
+                                leader.address(),
+                                method,
+                                request.apply(leader.info().getClusterId()),
+                                deadline));
+    }
+
+    public <Q, R> CompletableFuture<R> callLeaderAt(
+            String address, MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
+        return call(address, method, request, deadline.remainingNanos())
+                .exceptionallyCompose(
+                        error -> onLeaderFailed(address, Futures.unwrap(error), deadline));
     }
 
     private <R> CompletableFuture<R> onLeaderFailed(
@@ -220,8 +222,12 @@ final class PdConnection implements PdLocator.Transport {
                 name(address)
                         + " belongs to cluster "
                         + Long.toUnsignedString(clusterId)
-                        + ", but this client is bound to cluster "
-                        + Long.toUnsignedString(boundClusterId));
+                        + ", but "
+                        + describeBinding(Long.toUnsignedString(boundClusterId)));
+    }
+
+    String describeBinding(String clusterId) {
+        return "this client is bound to cluster " + clusterId;
     }
 
     @Override

@@ -155,22 +155,17 @@ public final class RemoteBackend implements Backend {
         return coordinationKv;
     }
 
-    /**
-     * Returns a sender for one write whose request ID was chosen by another client. Each region
-     * that the write touches receives that ID. If its session has expired, the write fails with
-     * {@link io.flaredb.client.internal.session.SessionExpiredException}. The other client must
-     * resolve an unknown outcome itself.
-     */
+    @Override
     public KvSender kv(RequestId callerId) {
         return new RemoteKvSender(kv.reader(), kv.writer(), callerId);
     }
 
-    /** Returns a sender whose writes share no session with those of any other sender. */
+    @Override
     public KvSender kvWithOwnSessions() {
         return new RemoteKvSender(kv.reader(), kv.writer().withOwnSessions(), null);
     }
 
-    /** Restricts this backend to one cluster. Call it before the first operation. */
+    @Override
     public void bindTo(long clusterId) {
         placement.pinClusterId(clusterId);
     }

@@ -10,6 +10,7 @@ import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.proto.kv.RequestId;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -23,6 +24,22 @@ import java.util.concurrent.CompletableFuture;
 public interface Backend extends AutoCloseable {
     /** Returns the sender for all key-value requests. */
     KvSender kv();
+
+    /**
+     * Returns a sender for one write whose request ID was chosen by another client. Each region
+     * that the write touches receives that ID. If its session has expired, the write fails with
+     * {@link io.flaredb.client.internal.session.SessionExpiredException}. The other client must
+     * resolve an unknown outcome itself.
+     */
+    KvSender kv(RequestId callerId);
+
+    /** Returns a sender whose writes share no session with those of any other sender. */
+    default KvSender kvWithOwnSessions() {
+        return kv();
+    }
+
+    /** Restricts this backend to one cluster. Call it before the first operation. */
+    default void bindTo(long clusterId) {}
 
     /**
      * Returns a sender for leases and locks, whose requests never queue behind those of {@link

@@ -2,6 +2,7 @@ package io.flaredb.client.internal.spi;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.meta.Region;
 
 /** A backend's current view of a region. It may be outdated; the store then rejects the request. */
 public interface RegionRef {
@@ -12,4 +13,19 @@ public interface RegionRef {
 
     /** Returns the context that a request to this region must carry. */
     RegionContext context();
+
+    /** A view that consists of nothing but these values. */
+    record Plain(long regionId, KeyRange range, RegionContext context) implements RegionRef {}
+
+    static RegionRef of(Region region) {
+        return new Plain(
+                region.getId(),
+                new KeyRange(
+                        KvMessageMapper.toBytes(region.getStartKey()),
+                        KvMessageMapper.toBytes(region.getEndKey())),
+                RegionContext.newBuilder()
+                        .setRegionId(region.getId())
+                        .setRegionEpoch(region.getEpoch())
+                        .build());
+    }
 }

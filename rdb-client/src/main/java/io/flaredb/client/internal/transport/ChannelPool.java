@@ -269,6 +269,7 @@ public final class ChannelPool implements AutoCloseable {
                         : NettyChannelBuilder.forAddress(
                                 address.unresolved(), identity.credentials());
         builder.eventLoopGroup(loop)
+                .userAgent(identity.userAgent())
                 .channelFactory(() -> {
                     Channel socket =
                             relay == null

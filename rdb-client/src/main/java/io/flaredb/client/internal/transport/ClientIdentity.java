@@ -26,6 +26,7 @@ public final class ClientIdentity {
 
     private final ChannelCredentials credentials;
     private final @Nullable Supplier<String> token;
+    private final @Nullable String userAgent;
     private final List<KeyManager> keyManagers;
     private final AtomicReference<String> user = new AtomicReference<>("");
     private volatile Snapshot current;
@@ -52,12 +53,21 @@ public final class ClientIdentity {
      * @throws InvalidRequestException if there is a token but no TLS
      */
     public ClientIdentity(ChannelCredentials credentials, @Nullable Supplier<String> token) {
+        this(credentials, token, null);
+    }
+
+    /** Also sets the user agent, by which a server without TLS recognizes a store. */
+    public ClientIdentity(
+            ChannelCredentials credentials,
+            @Nullable Supplier<String> token,
+            @Nullable String userAgent) {
         if (token != null && credentials instanceof InsecureChannelCredentials) {
             throw new InvalidRequestException(
                     "a token is never sent without TLS; also give the cluster's CA certificate");
         }
         this.credentials = credentials;
         this.token = token;
+        this.userAgent = userAgent;
         this.keyManagers =
                 credentials instanceof TlsChannelCredentials tls && tls.getKeyManagers() != null
                         ? tls.getKeyManagers()
@@ -97,6 +107,10 @@ public final class ClientIdentity {
 
     ChannelCredentials credentials() {
         return credentials;
+    }
+
+    @Nullable String userAgent() {
+        return userAgent;
     }
 
     Snapshot current() {

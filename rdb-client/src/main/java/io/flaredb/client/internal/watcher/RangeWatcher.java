@@ -48,7 +48,7 @@ import org.jspecify.annotations.Nullable;
  * slow listener therefore stops the streams, and a stream always resumes after the last delivered
  * event.
  */
-public final class RangeWatcher implements Watch {
+public final class RangeWatcher implements WatchConsumer.Source {
     /** The duration of one round of attempts to reopen a stream. Rounds repeat without a limit. */
     private static final Duration RECONNECT_ROUND = Duration.ofSeconds(30);
 
@@ -101,12 +101,7 @@ public final class RangeWatcher implements Watch {
         this.consumer = listener instanceof WatchConsumer paced ? paced : null;
     }
 
-    /**
-     * Starts the watch. Call it once.
-     *
-     * @return a future that completes when every region has accepted the watch, before the first
-     *     callback. If it fails, the listener receives no callback.
-     */
+    @Override
     public CompletableFuture<Watch> start(Deadline deadline) {
         manager.register(this);
         if (ended.get()) {
@@ -372,7 +367,7 @@ public final class RangeWatcher implements Watch {
         }
     }
 
-    /** Continues the delivery after {@link WatchConsumer#isReady} has become true. */
+    @Override
     public void resume() {
         if (wakeups.getAndIncrement() == 0) {
             schedule();

@@ -1,4 +1,4 @@
-package io.flaredb.server.proxy;
+package io.flaredb.client.internal.store;
 
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
@@ -10,6 +10,7 @@ import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseGrantRequest;
@@ -31,7 +32,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** Executes one validated lease request that names no region. */
-record ForwardedLeaseRequest(LeaseRequests requests, PageAllowance allowance) {
+record ForwardedLeaseRequest(LeaseRequests requests, PageLimit allowance) {
     private static final SecureRandom RANDOM = new SecureRandom();
 
     CompletableFuture<LeaseGrantResponse> grant(LeaseGrantRequest request) {
@@ -75,7 +76,7 @@ record ForwardedLeaseRequest(LeaseRequests requests, PageAllowance allowance) {
     CompletableFuture<LeaseReleaseResponse> release(LeaseReleaseRequest request) {
         KeyRange range = new KeyRange(toBytes(request.getStartKey()), toBytes(request.getEndKey()));
         return requests.release(toBytes(request.getLeaseId()), range)
-                .thenApply(_ -> LeaseReleaseResponse.getDefaultInstance());
+                .thenApply(unused -> LeaseReleaseResponse.getDefaultInstance());
     }
 
     CompletableFuture<LeaseListResponse> list(LeaseListRequest request) {

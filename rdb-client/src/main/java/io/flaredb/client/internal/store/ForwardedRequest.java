@@ -1,4 +1,4 @@
-package io.flaredb.server.proxy;
+package io.flaredb.client.internal.store;
 
 import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
@@ -23,6 +23,8 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.store.BatchGetPage.Found;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasBatchRequest;
@@ -51,7 +53,6 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.VersionedEntry;
-import io.flaredb.server.proxy.BatchGetPage.Found;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -65,57 +66,66 @@ import java.util.function.ToIntFunction;
  * Executes one validated request with the Java client's operations, and builds the response that a
  * single region with all keys would give.
  */
-record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance) {
+record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
     /** Starts the request. Every operation that is not listed here has one key. */
     @SuppressWarnings("unchecked") // the type of a request determines the type of its response
     <Q, R> CompletableFuture<R> start(KvMethod<Q, R> method, Q request) {
-        CompletableFuture<?> response =
-                switch (request) {
-                    case RawScanRequest scan -> rawScan(scan);
-                    case CasScanRequest scan -> casScan(scan);
-                    case CountRequest count ->
-                            count(
-                                    (KvMethod<CountRequest, CountResponse>) method,
-                                    range(count.getStartKey(), count.getEndKey()),
-                                    0);
-                    case RawBatchGetRequest get -> rawBatchGet(get);
-                    case CasBatchGetRequest get -> casBatchGet(get);
-                    case RawBatchPutRequest put ->
-                            new BatchWriter(kv, deadline)
-                                    .putAll(
-                                            put.getEntriesList().stream()
-                                                    .map(KvMessageMapper::toEntry)
-                                                    .toList())
-                                    .thenApply(_ -> RawBatchPutResponse.getDefaultInstance());
-                    case CasBatchRequest batch ->
-                            new BatchWriter(kv, deadline)
-                                    .swapAll(
-                                            batch.getOperationsList().stream()
-                                                    .map(operation -> toBytes(operation.getKey()))
-                                                    .toList(),
-                                            batch.getOperationsList());
-                    case DeleteRangeRequest delete ->
-                            new RangeDeleter(
-                                            kv,
-                                            (KvMethod<DeleteRangeRequest, DeleteRangeResponse>)
-                                                    method,
-                                            deadline)
-                                    .delete(range(delete.getStartKey(), delete.getEndKey()))
-                                    .thenApply(_ -> DeleteRangeResponse.getDefaultInstance());
-                    case LeaseGrantRequest grant -> leases().grant(grant);
-                    case LeaseKeepAliveRequest keepAlive -> leases().keepAlive(keepAlive);
-                    case LeaseRevokeRequest revoke -> leases().revoke(revoke);
-                    case LeaseGetRequest get -> leases().get(get);
-                    case LeaseListRequest list -> leases().list(list);
-                    case LeaseKeysRequest keys -> leases().keys(keys);
-                    case LeaseReleaseRequest release -> leases().release(release);
-                    case ResolveWriteRequest resolve -> resolve(resolve);
-                    default ->
-                            method.kind() == KvMethod.Kind.WRITE
-                                    ? writeKey(method, request)
-                                    : readKey(method, request);
-                };
-        return (CompletableFuture<R>) response;
+        return (CompletableFuture<R>) dispatch(method, request);
+    }
+
+    @SuppressWarnings("unchecked") // the type of a request determines the type of its method
+    private <Q, R> CompletableFuture<?> dispatch(KvMethod<Q, R> method, Q request) {
+        if (request instanceof RawScanRequest scan) {
+            return rawScan(scan);
+        } else if (request instanceof CasScanRequest scan) {
+            return casScan(scan);
+        } else if (request instanceof CountRequest count) {
+            return count(
+                    (KvMethod<CountRequest, CountResponse>) method,
+                    range(count.getStartKey(), count.getEndKey()),
+                    0);
+        } else if (request instanceof RawBatchGetRequest get) {
+            return rawBatchGet(get);
+        } else if (request instanceof CasBatchGetRequest get) {
+            return casBatchGet(get);
+        } else if (request instanceof RawBatchPutRequest put) {
+            return new BatchWriter(kv, deadline)
+                    .putAll(put.getEntriesList().stream().map(KvMessageMapper::toEntry).toList())
+                    .thenApply(unused -> RawBatchPutResponse.getDefaultInstance());
+        } else if (request instanceof CasBatchRequest batch) {
+            return new BatchWriter(kv, deadline)
+                    .swapAll(
+                            batch.getOperationsList().stream()
+                                    .map(operation -> toBytes(operation.getKey()))
+                                    .toList(),
+                            batch.getOperationsList());
+        } else if (request instanceof DeleteRangeRequest delete) {
+            return new RangeDeleter(
+                            kv,
+                            (KvMethod<DeleteRangeRequest, DeleteRangeResponse>) method,
+                            deadline)
+                    .delete(range(delete.getStartKey(), delete.getEndKey()))
+                    .thenApply(unused -> DeleteRangeResponse.getDefaultInstance());
+        } else if (request instanceof LeaseGrantRequest grant) {
+            return leases().grant(grant);
+        } else if (request instanceof LeaseKeepAliveRequest keepAlive) {
+            return leases().keepAlive(keepAlive);
+        } else if (request instanceof LeaseRevokeRequest revoke) {
+            return leases().revoke(revoke);
+        } else if (request instanceof LeaseGetRequest get) {
+            return leases().get(get);
+        } else if (request instanceof LeaseListRequest list) {
+            return leases().list(list);
+        } else if (request instanceof LeaseKeysRequest keys) {
+            return leases().keys(keys);
+        } else if (request instanceof LeaseReleaseRequest release) {
+            return leases().release(release);
+        } else if (request instanceof ResolveWriteRequest resolve) {
+            return resolve(resolve);
+        }
+        return method.kind() == KvMethod.Kind.WRITE
+                ? writeKey(method, request)
+                : readKey(method, request);
     }
 
     private ForwardedLeaseRequest leases() {
@@ -127,7 +137,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                 method,
                 RequestFields.key(request),
                 region -> RequestFields.withContext(request, region.context()),
-                (_, response) -> response,
+                (unused, response) -> response,
                 deadline);
     }
 
@@ -140,7 +150,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                                 RequestFields.withRequestId(
                                         RequestFields.withContext(request, region.context()), id),
                         response -> response,
-                        _ -> {
+                        unused -> {
                             throw new IllegalStateException(
                                     "only an embedded store converts a late result");
                         }),
@@ -161,7 +171,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                             attempts.incrementAndGet();
                             return request.toBuilder().setContext(region.context()).build();
                         },
-                        (_, response) -> response,
+                        (unused, response) -> response,
                         deadline)
                 .exceptionallyCompose(error ->
                         CompletableFuture.failedFuture(
@@ -346,7 +356,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                 pending ->
                         kv.read(
                                 method,
-                                pending.getFirst(),
+                                pending.get(0),
                                 region ->
                                         request.apply(
                                                 region.context(),

@@ -1,4 +1,4 @@
-package io.flaredb.server.proxy;
+package io.flaredb.client.internal.store;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;

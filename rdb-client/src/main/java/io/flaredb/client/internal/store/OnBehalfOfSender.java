@@ -1,14 +1,12 @@
-package io.flaredb.server.proxy;
+package io.flaredb.client.internal.store;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.rpc.auth.CallerIdentity;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -18,9 +16,7 @@ import org.jspecify.annotations.Nullable;
  * Names a user and the user's token in every request that it sends. The receiving store then runs
  * the request with the permissions of that user instead of those of the forwarding node.
  */
-record OnBehalfOfSender(CallerIdentity user, KvSender sender) implements KvSender {
-    private record UserRegion(long regionId, KeyRange range, RegionContext context)
-            implements RegionRef {}
+record OnBehalfOfSender(RegionContext user, KvSender sender) implements KvSender {
 
     @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
@@ -56,13 +52,10 @@ record OnBehalfOfSender(CallerIdentity user, KvSender sender) implements KvSende
     }
 
     /** Returns the region with a request context that names the user. */
-    static RegionRef withUser(RegionRef region, CallerIdentity user) {
-        return new UserRegion(
+    static RegionRef withUser(RegionRef region, RegionContext user) {
+        return new RegionRef.Plain(
                 region.regionId(),
                 region.range(),
-                region.context().toBuilder()
-                        .setOnBehalfOf(user.name())
-                        .setOnBehalfOfTokenId(user.tokenId())
-                        .build());
+                region.context().toBuilder().mergeFrom(user).build());
     }
 }

@@ -1,4 +1,4 @@
-package io.flaredb.server.proxy;
+package io.flaredb.client.internal.store;
 
 import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 
@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -34,7 +35,7 @@ final class BatchGetPage<E extends MessageLite> {
 
     private final Function<List<Bytes>, CompletableFuture<Found<E>>> reader;
     private final Function<E, ByteString> keyOf;
-    private final PageAllowance allowance;
+    private final PageLimit allowance;
     private final Set<Bytes> done = new HashSet<>();
     private final Map<Bytes, E> found = new HashMap<>();
     private List<Bytes> keys; // the prefix that may still fit
@@ -48,7 +49,7 @@ final class BatchGetPage<E extends MessageLite> {
             List<Bytes> keys,
             Function<List<Bytes>, CompletableFuture<Found<E>>> reader,
             Function<E, ByteString> keyOf,
-            PageAllowance allowance) {
+            PageLimit allowance) {
         this.keys = keys;
         this.reader = reader;
         this.keyOf = keyOf;

@@ -1,4 +1,4 @@
-package io.flaredb.server.proxy;
+package io.flaredb.client.internal.store;
 
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -11,10 +11,10 @@ import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
-import io.flaredb.server.admission.RequestMemoryBudget;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
@@ -40,20 +40,28 @@ class ForwardedRequestTest {
 
     private static void resolve(int attempts, Reason reason) {
         Deadline deadline = Deadline.after(Duration.ofMinutes(1));
-        var page = new PageAllowance(new RequestMemoryBudget(1), deadline, 1);
+        var page =
+                new PageLimit() {
+                    @Override
+                    public boolean fits(long sizeBytes) {
+                        return true;
+                    }
+
+                    @Override
+                    public boolean tryContinue(long heldBytes) {
+                        return true;
+                    }
+                };
         new ForwardedRequest(new DenyingSender(attempts, reason), deadline, page)
                 .start(KvMethod.RESOLVE_WRITE, ResolveWriteRequest.getDefaultInstance())
                 .join();
     }
 
-    private record OnlyRegion(long regionId, KeyRange range, RegionContext context)
-            implements RegionRef {}
-
     private record DenyingSender(int attempts, Reason reason) implements KvSender {
         @Override
         public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
             return CompletableFuture.completedFuture(
-                    new OnlyRegion(1, KeyRange.ALL, RegionContext.getDefaultInstance()));
+                    new RegionRef.Plain(1, KeyRange.ALL, RegionContext.getDefaultInstance()));
         }
 
         @Override
@@ -64,7 +72,7 @@ class ForwardedRequestTest {
                 BiFunction<RegionRef, R, T> result,
                 Deadline deadline) {
             for (int i = 0; i < attempts; i++) {
-                var _ = request.apply(locate(key, deadline).join());
+                var unused = request.apply(locate(key, deadline).join());
             }
             return CompletableFuture.failedFuture(
                     new AccessDeniedException(reason, "denied", null));

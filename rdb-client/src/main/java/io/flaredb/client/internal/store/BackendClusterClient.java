@@ -1,0 +1,145 @@
+package io.flaredb.client.internal.store;
+
+import static java.util.stream.Collectors.partitioningBy;
+
+import com.google.common.cache.CacheBuilder;
+import com.google.common.cache.CacheLoader;
+import com.google.common.cache.LoadingCache;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.client.internal.watcher.WatchConsumer;
+import io.flaredb.client.internal.watcher.WatchManager;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
+import io.grpc.Context;
+import java.util.Collection;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Implements {@link ClusterClient} on a remote or embedded backend. Thread-safe. */
+public final class BackendClusterClient implements ClusterClient {
+    private static final int MAX_WRITERS = 1_024;
+
+    private final Backend backend;
+    private final LocalRegions local;
+    private final Timer timer;
+    private final WatchManager watches;
+
+    /**
+     * Assigns request IDs, by user name. With shared sessions, one user could make the store
+     * replace the sessions of the others.
+     */
+    private final LoadingCache<String, KvSender> writers;
+
+    /** Creates a client. Closing it closes the backend and the timer. */
+    public BackendClusterClient(Backend backend, LocalRegions local, Timer timer) {
+        this.backend = backend;
+        this.local = local;
+        this.timer = timer;
+        this.watches = WatchManager.forNonBlockingListeners(backend, timer, ClientMetrics.NONE);
+        this.writers =
+                CacheBuilder.newBuilder()
+                        .maximumSize(MAX_WRITERS)
+                        .build(CacheLoader.from(backend::kvWithOwnSessions));
+    }
+
+    @Override
+    public void bindTo(long clusterId) {
+        backend.bindTo(clusterId);
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> send(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        return detached(() -> {
+            KvSender sender = senderFor(method, request, user);
+            if (!user.getOnBehalfOf().isEmpty()) {
+                sender = new OnBehalfOfSender(user, sender);
+            }
+            return new ForwardedRequest(sender, deadline, limit).start(method, request);
+        });
+    }
+
+    private <Q> KvSender senderFor(KvMethod<Q, ?> method, Q request, RegionContext user) {
+        return switch (method.kind()) {
+            case READ ->
+                    method.context(request).getStaleRead() ? backend.kv().stale() : backend.kv();
+            case WRITE -> {
+                RequestId id = RequestFields.requestId(request);
+                yield id.equals(RequestId.getDefaultInstance())
+                        ? writers.getUnchecked(user.getOnBehalfOf())
+                        : backend.kv(id);
+            }
+            case REPEATABLE -> backend.coordinationKv();
+            case RESOLVE -> backend.kv();
+        };
+    }
+
+    @Override
+    public CompletableFuture<Void> readLeases(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        var requests =
+                new LeaseRequests(new LocalFirstSender(local, backend.coordinationKv()), deadline);
+        // The leases of this store must not wait for the routes of the others.
+        var groups = leaseIds.stream().collect(partitioningBy(id -> local.findLed(id) != null));
+        return CompletableFuture.allOf(
+                groups.values().stream()
+                        .map(ids -> detached(() -> requests.get(ids, each)))
+                        .toArray(CompletableFuture<?>[]::new));
+    }
+
+    @Override
+    public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
+        return detached(() -> backend.timestamps(count, deadline));
+    }
+
+    /** Requests share route lookups and streams, which must not end with the current gRPC call. */
+    private static <T extends @Nullable Object> CompletableFuture<T> detached(
+            Supplier<CompletableFuture<T>> request) {
+        Context callerContext = Context.ROOT.attach();
+        try {
+            return Futures.started(request);
+        } finally {
+            Context.ROOT.detach(callerContext);
+        }
+    }
+
+    @Override
+    public WatchConsumer.Source newWatcher(
+            KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
+        WatchTransport streams = backend.watches();
+        WatchTransport asUser =
+                (key, request, deadline) ->
+                        streams.open(
+                                key,
+                                region -> request.apply(OnBehalfOfSender.withUser(region, user)),
+                                deadline);
+        return watches.newWatcher(asUser, range, options, consumer);
+    }
+
+    @Override
+    public void close() {
+        watches.close();
+        backend.close();
+        timer.close();
+    }
+}

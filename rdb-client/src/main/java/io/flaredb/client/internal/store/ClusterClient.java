@@ -1,0 +1,118 @@
+package io.flaredb.client.internal.store;
+
+import com.google.common.base.Joiner;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.pd.PdChannel;
+import io.flaredb.client.internal.pd.StorePdConnection;
+import io.flaredb.client.internal.remote.RemoteBackend;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.watcher.WatchConsumer;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.meta.Region;
+import io.grpc.ChannelCredentials;
+import java.util.Collection;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A store's client for its own cluster. It routes and retries requests, over gRPC or within the
+ * process. The server uses no other part of the client's implementation.
+ *
+ * <p>Futures fail with the exceptions of the Java API. They may complete on any thread, so
+ * dependent stages must not block. Thread-safe.
+ */
+public interface ClusterClient extends AutoCloseable {
+    /** Creates a client that uses gRPC. It opens connections on first use. */
+    static ClusterClient connect(
+            List<HostAndPort> endpoints, ChannelCredentials credentials, LocalRegions local) {
+        Timer timer = new Timer("cluster-client-timer");
+        return new BackendClusterClient(
+                new RemoteBackend(
+                        Joiner.on(",").join(endpoints),
+                        /* endpointsOnly= */ false,
+                        new ClientIdentity(credentials, null),
+                        ClientMetrics.NONE,
+                        timer),
+                local,
+                timer);
+    }
+
+    /**
+     * Creates the connection for heartbeats, which shares no socket or thread with other requests.
+     */
+    static PdChannel connectToPd(
+            List<HostAndPort> endpoints, ChannelCredentials credentials, String userAgent) {
+        return StorePdConnection.open(endpoints, credentials, userAgent);
+    }
+
+    /** Restricts this client to the store's cluster. Call it before the first request. */
+    void bindTo(long clusterId);
+
+    /**
+     * Executes a validated request in the regions that contain its keys. A write keeps its request
+     * ID if it has one, and can then fail with {@link SessionExpiredException}.
+     *
+     * @param user has only the {@code on_behalf_of} fields; empty to act as the store
+     */
+    <Q, R> CompletableFuture<R> send(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline);
+
+    /**
+     * Reads leases linearizably. An unavailable region delays only its own leases.
+     *
+     * @param each receives the state of each lease that could be read; must not block
+     * @return completes after all regions; fails if any lease could not be read
+     */
+    CompletableFuture<Void> readLeases(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline);
+
+    CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
+
+    /** Creates a watcher that has not been started. See {@link #send} for {@code user}. */
+    WatchConsumer.Source newWatcher(
+            KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer);
+
+    /** Fails the requests and watches in flight. Idempotent. */
+    @Override
+    void close();
+
+    /** Decides when a read of several regions ends its page. */
+    interface PageLimit {
+        /** Returns whether a response of this size is allowed. */
+        boolean fits(long sizeBytes);
+
+        /**
+         * Returns whether the read may send another request while it holds entries of this size.
+         */
+        boolean tryContinue(long heldBytes);
+    }
+
+    /** The regions that the store leads. It reads them even without the PD or a route to itself. */
+    interface LocalRegions {
+        /** Returns the region that contains a key, or null if the store does not lead it. */
+        @Nullable Region findLed(Bytes key);
+
+        /**
+         * Starts a request as the store. The future fails after any error, including a region
+         * error.
+         */
+        <Q, R> CompletableFuture<R> execute(KvMethod<Q, R> method, Q request);
+    }
+}

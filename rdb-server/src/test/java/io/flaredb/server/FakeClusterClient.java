@@ -1,0 +1,82 @@
+package io.flaredb.server;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.client.internal.watcher.WatchConsumer;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.rpc.ByteStrings;
+import java.util.Collection;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.Supplier;
+
+/** The cluster client of a store without a network. It reads leases only from a local region. */
+public class FakeClusterClient implements ClusterClient {
+    private final Supplier<StoreNode> node;
+
+    public FakeClusterClient(Supplier<StoreNode> node) {
+        this.node = node;
+    }
+
+    public static ClusterClient of(StoreNode node) {
+        return new FakeClusterClient(() -> node);
+    }
+
+    @Override
+    public CompletableFuture<Void> readLeases(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        return CompletableFuture.allOf(
+                leaseIds.stream()
+                        .map(id ->
+                                Futures.started(() -> readLease(id))
+                                        .thenAccept(status -> each.accept(id, status)))
+                        .toArray(CompletableFuture<?>[]::new));
+    }
+
+    protected CompletableFuture<LeaseStatus> readLease(Bytes id) {
+        var request =
+                LeaseGetRequest.newBuilder()
+                        .setContext(DirectCalls.contextOf(node.get().regionOf(id)))
+                        .addLeaseIds(ByteStrings.toProto(id));
+        return node.get()
+                .localRegions()
+                .execute(KvMethod.LEASE_GET, request.build())
+                .thenApply(response -> response.getLeases(0));
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> send(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public WatchConsumer.Source newWatcher(
+            KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public void bindTo(long clusterId) {}
+
+    @Override
+    public void close() {}
+}
