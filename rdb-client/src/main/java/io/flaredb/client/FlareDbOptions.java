@@ -1,7 +1,7 @@
 package io.flaredb.client;
 
-import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.net.tls.TlsFileException;
 import io.flaredb.net.tls.TlsFiles;
 import io.grpc.ChannelCredentials;

@@ -1,6 +1,6 @@
 package io.flaredb.client;
 
-import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.net.flow.Futures;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;

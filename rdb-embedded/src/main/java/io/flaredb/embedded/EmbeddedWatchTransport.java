@@ -1,13 +1,13 @@
 package io.flaredb.embedded;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.ResponseQueue;
 import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;

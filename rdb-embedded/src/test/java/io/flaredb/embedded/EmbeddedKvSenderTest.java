@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.EmbeddedOptions;
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import java.nio.file.Path;

@@ -10,6 +10,7 @@ import static java.util.stream.Collectors.mapping;
 import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.tngtech.archunit.core.domain.Dependency;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.domain.JavaModifier;
@@ -37,6 +38,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  */
 class ArchitectureTest {
     private static final String ROOT = "io.flaredb.";
+    private static final String CLIENT_INTERNAL = ROOT + "client.internal.";
 
     /** The relocated JRaft classes, which count as a third-party library. */
     private static final String SHADED = "shaded";
@@ -259,6 +261,38 @@ class ArchitectureTest {
                 .should()
                 .callMethod(Runtime.class, "maxMemory")
                 .check(product);
+    }
+
+    @Test
+    void serverUsesTheClientsImplementationOnlyThroughTheClusterClient() {
+        assertThat(
+                        usesOfClientInternals()
+                                .filter(use -> moduleOf(use.getOriginClass()).equals("server"))
+                                .map(use ->
+                                        use.getTargetClass()
+                                                .getName()
+                                                .substring(CLIENT_INTERNAL.length()))
+                                .distinct())
+                .containsExactlyInAnyOrder(
+                        "store.ClusterClient",
+                        "store.ClusterClient$LocalRegions",
+                        "store.ClusterClient$PageLimit",
+                        "pd.PdChannel",
+                        "session.SessionExpiredException",
+                        "watcher.WatchConsumer",
+                        "watcher.WatchConsumer$Source");
+    }
+
+    @Test
+    void noOtherModuleUsesTheClientsImplementation() {
+        assertThat(usesOfClientInternals().map(use -> moduleOf(use.getOriginClass())).distinct())
+                .containsExactlyInAnyOrder("client", "embedded", "server");
+    }
+
+    private static Stream<Dependency> usesOfClientInternals() {
+        return product.stream()
+                .flatMap(type -> type.getDirectDependenciesFromSelf().stream())
+                .filter(use -> use.getTargetClass().getName().startsWith(CLIENT_INTERNAL));
     }
 
     @Test

@@ -2,13 +2,13 @@ package io.flaredb.server;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseStatus;

@@ -5,7 +5,7 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.ScanOptions;
-import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.net.flow.Futures;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;

@@ -1,6 +1,6 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.client.internal.transport.CongestionWindow;
+import io.flaredb.net.flow.CongestionWindow;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -1,10 +1,10 @@
 package io.flaredb.server.admission;
 
 import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.client.internal.transport.CongestionWindow;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;

@@ -2,8 +2,8 @@ package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.LeaseStatus;
 import java.time.Duration;
 import java.util.Collection;

@@ -1,7 +1,7 @@
 package io.flaredb.server.proxy;
 
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.server.admission.RequestMemoryBudget;
 
 /**

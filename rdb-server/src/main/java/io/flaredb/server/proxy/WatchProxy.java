@@ -1,9 +1,9 @@
 package io.flaredb.server.proxy;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;

@@ -1,7 +1,7 @@
 package io.flaredb.server.request;
 
 import com.google.protobuf.MessageLite;
-import io.flaredb.client.internal.transport.CongestionWindow;
+import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.WriteAdmission;
 import java.time.Duration;

@@ -5,7 +5,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.net.flow.Futures;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;

@@ -1,6 +1,8 @@
 package io.flaredb.client.internal.concurrent;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Queue;

@@ -1,8 +1,4 @@
-/**
- * Future and timer utilities that do not depend on the rest of the client. Internal API.
- *
- * <p>All classes are thread-safe. Timer actions run on the timer thread and must not block.
- */
+/** The threads that run the application's callbacks, which may block. */
 @NullMarked
 package io.flaredb.client.internal.concurrent;
 

@@ -1,8 +1,8 @@
 package io.flaredb.client.internal.coordination;
 
 import com.google.common.util.concurrent.ThreadFactoryBuilder;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;

@@ -1,11 +1,11 @@
 package io.flaredb.client.internal.coordination;
 
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.keepalive.LeaseTransport;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

@@ -2,9 +2,9 @@ package io.flaredb.client.internal.coordination;
 
 import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.internal.concurrent.CallbackPool;
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;

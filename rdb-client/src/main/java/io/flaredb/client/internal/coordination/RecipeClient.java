@@ -4,7 +4,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.AsyncElection;
@@ -20,6 +19,7 @@ import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
+import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.Optional;
 

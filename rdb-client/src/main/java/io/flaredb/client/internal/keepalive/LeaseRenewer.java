@@ -1,10 +1,10 @@
 package io.flaredb.client.internal.keepalive;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.net.flow.Futures;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -39,7 +39,7 @@ public final class LeaseRenewer implements AutoCloseable {
     /** This fraction of the TTL allows for clock drift and for the delivery of the notification. */
     private static final int MARGIN_DIVISOR = 20;
 
-    /** Schedules actions; see {@link io.flaredb.client.internal.concurrent.Timer#after}. */
+    /** Schedules actions; see {@link io.flaredb.net.flow.Timer#after}. */
     @FunctionalInterface
     public interface Scheduler {
         Runnable after(long nanos, Runnable action);

@@ -2,8 +2,8 @@ package io.flaredb.client.internal.operation;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Futures;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;

@@ -2,10 +2,10 @@ package io.flaredb.client.internal.operation;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

@@ -2,9 +2,9 @@ package io.flaredb.client.internal.operation;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;

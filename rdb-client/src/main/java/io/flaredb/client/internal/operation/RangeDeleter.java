@@ -3,11 +3,11 @@ package io.flaredb.client.internal.operation;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.DeleteRangeRequest;
 import io.flaredb.proto.kv.DeleteRangeResponse;
 import io.flaredb.proto.kv.KvMethod;

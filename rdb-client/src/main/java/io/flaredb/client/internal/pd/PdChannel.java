@@ -1,8 +1,8 @@
 package io.flaredb.client.internal.pd;
 
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.net.connect.PdLocator;
+import io.flaredb.net.flow.Deadline;
 import io.grpc.MethodDescriptor;
 import java.util.concurrent.CompletableFuture;
 

@@ -1,8 +1,8 @@
 package io.flaredb.client.internal.pd;
 
 import com.google.protobuf.Message;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.AuthBackend;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateTokenResponse;

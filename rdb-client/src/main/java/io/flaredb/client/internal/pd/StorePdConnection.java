@@ -2,12 +2,12 @@ package io.flaredb.client.internal.pd;
 
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
 import java.util.List;
 

@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
@@ -11,6 +10,7 @@ import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.session.SessionPool;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.RequestId;
 import java.security.SecureRandom;
 import java.util.Map;

@@ -1,10 +1,10 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
 import java.util.concurrent.CompletableFuture;

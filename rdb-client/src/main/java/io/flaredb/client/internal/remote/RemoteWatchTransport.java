@@ -1,9 +1,6 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
@@ -14,6 +11,9 @@ import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.client.internal.transport.StreamingCall;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;

@@ -2,11 +2,11 @@ package io.flaredb.client.internal.remote;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.client.internal.retry.AttemptTimeouts;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.Route;
 import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.net.flow.Deadline;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.Map;

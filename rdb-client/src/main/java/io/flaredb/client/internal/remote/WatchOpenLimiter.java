@@ -2,9 +2,9 @@ package io.flaredb.client.internal.remote;
 
 import com.google.common.util.concurrent.MoreExecutors;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.Map;

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.retry;
 
+import io.flaredb.net.flow.Deadline;
 import java.util.concurrent.TimeUnit;
 
 /** Computes how long the client waits for one attempt before it starts another. */

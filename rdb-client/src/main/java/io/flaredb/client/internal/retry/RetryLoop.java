@@ -1,9 +1,10 @@
 package io.flaredb.client.internal.retry;
 
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;

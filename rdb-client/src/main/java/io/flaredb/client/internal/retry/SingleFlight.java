@@ -1,7 +1,8 @@
 package io.flaredb.client.internal.retry;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

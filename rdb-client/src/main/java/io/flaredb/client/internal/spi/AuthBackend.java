@@ -1,7 +1,7 @@
 package io.flaredb.client.internal.spi;
 
 import com.google.protobuf.Message;
-import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateTokenResponse;
 import io.flaredb.proto.auth.GetPolicyResponse;

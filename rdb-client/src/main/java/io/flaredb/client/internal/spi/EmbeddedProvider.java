@@ -2,7 +2,7 @@ package io.flaredb.client.internal.spi;
 
 import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.net.flow.Timer;
 import java.nio.file.Path;
 
 /**

@@ -3,7 +3,7 @@ package io.flaredb.client.internal.spi;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;

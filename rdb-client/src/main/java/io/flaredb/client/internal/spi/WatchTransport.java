@@ -2,8 +2,8 @@ package io.flaredb.client.internal.spi;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import java.util.concurrent.CompletableFuture;

@@ -1,11 +1,11 @@
 package io.flaredb.client.internal.store;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
 import io.grpc.Context;

@@ -1,10 +1,10 @@
 package io.flaredb.client.internal.store;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import java.util.concurrent.CompletableFuture;

@@ -1,8 +1,9 @@
 package io.flaredb.client.internal.transport;
 
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
+import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;

@@ -1,7 +1,7 @@
 package io.flaredb.client.internal.transport;
 
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.TlsChannelCredentials;

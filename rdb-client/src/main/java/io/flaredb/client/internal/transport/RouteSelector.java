@@ -1,9 +1,9 @@
 package io.flaredb.client.internal.transport;
 
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.tunnel.CheckRouteRequest;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.flaredb.proto.tunnel.TunnelGrpc;

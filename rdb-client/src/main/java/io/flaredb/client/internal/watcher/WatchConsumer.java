@@ -1,9 +1,9 @@
 package io.flaredb.client.internal.watcher;
 
-import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchListener;
+import io.flaredb.net.flow.Deadline;
 import java.util.concurrent.CompletableFuture;
 
 /** A listener that can apply backpressure without blocking a thread. */

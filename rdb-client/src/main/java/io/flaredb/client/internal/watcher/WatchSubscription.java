@@ -1,8 +1,8 @@
 package io.flaredb.client.internal.watcher;
 
-import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.net.flow.Futures;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.net.flow.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;

@@ -6,8 +6,9 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.internal.concurrent.Futures;
-import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;

@@ -2,7 +2,7 @@ package io.flaredb.client.internal.retry;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.net.flow.Futures;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

@@ -3,9 +3,9 @@ package io.flaredb.client.internal.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.flow.Timer;
 import io.grpc.Attributes;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.concurrent;
+package io.flaredb.net.flow;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;

@@ -1,7 +1,5 @@
-package io.flaredb.client.internal.transport;
+package io.flaredb.net.flow;
 
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

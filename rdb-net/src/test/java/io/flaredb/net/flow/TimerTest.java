@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.concurrent;
+package io.flaredb.net.flow;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.retry;
+package io.flaredb.net.flow;
 
 import java.time.Duration;
 import java.util.function.BooleanSupplier;

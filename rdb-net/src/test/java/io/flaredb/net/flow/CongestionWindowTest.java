@@ -1,11 +1,9 @@
-package io.flaredb.client.internal.transport;
+package io.flaredb.net.flow;
 
 import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.retry.Deadline;
-import io.flaredb.client.internal.transport.CongestionWindow.Permit;
+import io.flaredb.net.flow.CongestionWindow.Permit;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Queue;
