@@ -1,6 +1,7 @@
 package io.flaredb.kv.apply;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -12,11 +13,14 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
+import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -116,5 +120,21 @@ final class AppliedRangeTest extends StateMachineFixture {
         assertThat(machine(engine).leaseCounts().total()).isOne();
         run(engine, SHRINK);
         assertThat(machine(engine).leaseCounts().total()).isZero();
+    }
+
+    @Test
+    void interruptedInstallKeepsTheRange() {
+        run(engine, put(MOVED, KEPT), SHRINK);
+        var lost =
+                new SnapshotFiles(
+                        engine.applyState(REGION),
+                        Map.of(ColumnFamily.RAW, List.of(dir.resolve("missing.table"))));
+        assertThatThrownBy(() ->
+                        engine.replicas()
+                                .install(REGION, KeyRange.ALL, lost, 0, new byte[1], () -> {}))
+                .isInstanceOf(StorageException.class);
+
+        assertThat(machine(engine).bounds()).isEqualTo(LEFT);
+        assertThat(engine.get(MOVED)).isEqualTo(KEPT);
     }
 }
