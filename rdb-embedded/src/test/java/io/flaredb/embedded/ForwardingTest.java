@@ -627,7 +627,7 @@ class ForwardingTest {
         return Grpc.newChannelBuilder(address, InsecureChannelCredentials.create()).build();
     }
 
-    private static final class NoRegions implements ClusterClient.LocalRegions {
+    static final class NoRegions implements ClusterClient.LocalRegions {
         @Override
         public @Nullable Region findLed(Bytes key) {
             return null;

@@ -7,6 +7,7 @@ import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.nio.ByteBuffer;
+import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -63,6 +64,20 @@ public sealed interface Command {
     /** Returns whether a region's range contains everything that this command accesses. */
     default boolean isWithin(KeyRange region) {
         return keys().stream().allMatch(region::contains);
+    }
+
+    /**
+     * Returns the smallest range around a command that can be one part of a multi-region write. For
+     * any other command, returns {@link KeyRange#ALL}.
+     */
+    default KeyRange partRange() {
+        if (this instanceof RawPutAll(var entries) && !entries.isEmpty()) {
+            List<Bytes> keys = keys();
+            return new KeyRange(Collections.min(keys), Collections.max(keys).next());
+        }
+        return this instanceof RangeCommand ranged && !ranged.range().isEmpty()
+                ? ranged.range()
+                : KeyRange.ALL;
     }
 
     /** A command that accesses one key. */

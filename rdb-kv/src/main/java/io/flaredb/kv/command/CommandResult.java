@@ -1,6 +1,7 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -10,8 +11,16 @@ import org.jspecify.annotations.Nullable;
  * been committed. All versions are unsigned, and version 0 means that the key is absent.
  */
 public sealed interface CommandResult {
-    /** An unconditional write that returns no version was executed. */
-    record Written() implements CommandResult {}
+    /**
+     * An unconditional write that returns no version was executed.
+     *
+     * @param part in a deduplication record, the write's {@link Command#partRange}
+     */
+    record Written(KeyRange part) implements CommandResult {
+        public Written() {
+            this(KeyRange.ALL);
+        }
+    }
 
     /**
      * A CAS key was written or deleted.

@@ -2,6 +2,7 @@ package io.flaredb.kv.session;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.DataCorruptionException;
 import java.nio.ByteBuffer;
@@ -27,6 +28,7 @@ import java.util.List;
  * 12 too many       [u8 12][u64 1 if the limit is the owner's, else 0][limit u64]
  * 13 leases renewed [u8 13] n x [TTL ms u64]
  * 14 lease denied   [u8 14][lease ID, 16 bytes]
+ * 15 part written   [u8 15][start key length u16][start key][end key]
  * </pre>
  */
 final class ResultCodec {
@@ -44,6 +46,7 @@ final class ResultCodec {
     private static final byte TOO_MANY_LEASES = 12;
     private static final byte LEASES_RENEWED = 13;
     private static final byte LEASE_DENIED = 14;
+    private static final byte PART_WRITTEN = 15;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -61,7 +64,8 @@ final class ResultCodec {
 
     static byte[] encode(CommandResult outcome) {
         return switch (outcome) {
-            case CommandResult.Written _ -> ENCODED_WRITTEN;
+            case CommandResult.Written(KeyRange part) ->
+                    part.equals(KeyRange.ALL) ? ENCODED_WRITTEN : ofPart(part);
             case CommandResult.Swapped(long version) -> of(SWAPPED, List.of(version));
             case CommandResult.Conflict conflict ->
                     of(CONFLICT, List.of(conflict.currentVersion()));
@@ -81,6 +85,28 @@ final class ResultCodec {
         };
     }
 
+    private static byte[] ofPart(KeyRange part) {
+        byte[] start = part.startInclusive().unsafeArray();
+        byte[] end = part.endExclusive().unsafeArray();
+        return ByteBuffer.allocate(1 + Short.BYTES + start.length + end.length)
+                .put(PART_WRITTEN)
+                .putShort((short) start.length)
+                .put(start)
+                .put(end)
+                .array();
+    }
+
+    private static KeyRange part(byte[] stored) {
+        int start = 1 + Short.BYTES;
+        int end = start + Short.toUnsignedInt(ByteBuffer.wrap(stored).getShort(1));
+        if (end > stored.length) {
+            throw corrupt();
+        }
+        return new KeyRange(
+                Bytes.wrap(Arrays.copyOfRange(stored, start, end)),
+                Bytes.wrap(Arrays.copyOfRange(stored, end, stored.length)));
+    }
+
     private static byte[] of(byte kind, Bytes leaseId) {
         return ByteBuffer.allocate(1 + leaseId.size()).put(kind).put(leaseId.unsafeArray()).array();
     }
@@ -97,6 +123,9 @@ final class ResultCodec {
      * @throws DataCorruptionException if the bytes are not a valid result
      */
     static CommandResult decode(byte[] stored) {
+        if (stored.length > 1 + Short.BYTES && stored[0] == PART_WRITTEN) {
+            return new CommandResult.Written(part(stored));
+        }
         if (stored.length % Long.BYTES != 1) {
             throw corrupt();
         }

@@ -1,7 +1,9 @@
 package io.flaredb.kv.session;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
@@ -64,16 +66,29 @@ public final class SessionDelta {
      * @return never {@link DedupResult.Fenced}
      */
     public DedupResult execute(
-            ClientRequestId id, long position, long nowMillis, Supplier<CommandResult> write) {
+            ClientRequestId id,
+            long position,
+            long nowMillis,
+            Command command,
+            Supplier<CommandResult> write) {
         table.advanceClock(nowMillis);
         DedupResult known = table.find(id);
         if (known == null) {
             CommandResult result = write.get();
-            table.record(id, position, ResultCodec.encode(result), this);
+            KeyRange part = command.partRange();
+            CommandResult recorded =
+                    part == KeyRange.ALL ? result : new CommandResult.Written(part);
+            table.record(id, position, ResultCodec.encode(recorded), this);
             return new DedupResult.Applied(result);
         }
         table.touch(id, position, this);
-        return known instanceof DedupResult.Fenced ? table.expired(id) : known;
+        // All parts of a forwarded write have one request ID, and a merge brings them together.
+        boolean isOtherPart =
+                known instanceof DedupResult.Duplicate(CommandResult.Written(var part))
+                        && (command instanceof Command.RawPutAll
+                                || command instanceof Command.RangeCommand)
+                        && !command.isWithin(part);
+        return known instanceof DedupResult.Fenced || isOtherPart ? table.expired(id) : known;
     }
 
     /**

@@ -215,7 +215,9 @@ final class KvStateMachineTest extends StateMachineFixture {
         assertThat(results)
                 .containsOnly(
                         new ApplyResult.Completed(
-                                new DedupResult.Duplicate(new CommandResult.Written())));
+                                new DedupResult.Duplicate(
+                                        new CommandResult.Written(
+                                                new KeyRange(Bytes.utf8("a"), Bytes.utf8("m"))))));
         assertThat(engine.get(A)).isEqualTo(VALUE);
         assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
     }

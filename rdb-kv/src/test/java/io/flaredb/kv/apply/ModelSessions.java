@@ -1,6 +1,7 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionId;
@@ -23,15 +24,26 @@ final class ModelSessions {
     }
 
     /** Applies a write; {@code execute} is called only if the write is new. */
-    DedupResult apply(ClientRequestId id, long now, Supplier<CommandResult> execute) {
+    DedupResult apply(
+            ClientRequestId id, long now, Command command, Supplier<CommandResult> execute) {
         clock = Math.max(clock, now);
         DedupResult known = find(id);
         if (known == null) {
             CommandResult outcome = execute.get();
-            record(id, new DedupResult.Duplicate(withoutValue(outcome)));
+            record(
+                    id,
+                    new DedupResult.Duplicate(
+                            outcome instanceof CommandResult.Written
+                                    ? new CommandResult.Written(command.partRange())
+                                    : withoutValue(outcome)));
             return new DedupResult.Applied(outcome);
         }
         use(id);
+        if (known instanceof DedupResult.Duplicate(CommandResult.Written(var part))
+                && (command instanceof Command.RawPutAll || command instanceof Command.RangeCommand)
+                && !command.isWithin(part)) {
+            return new DedupResult.Expired(retainedFrom);
+        }
         return known instanceof DedupResult.Fenced ? new DedupResult.Expired(retainedFrom) : known;
     }
 

@@ -174,7 +174,7 @@ class VersionRulesTest {
             Command command =
                     sent.computeIfAbsent(
                             id(step.session(), step.sequence(), 0), first -> command(step.draft()));
-            DedupResult outcome = requests.apply(id, now, () -> execute(command));
+            DedupResult outcome = requests.apply(id, now, command, () -> execute(command));
             replicas.append(
                     (batch, index) -> batch.beginEntry(index).apply(id, now, command), outcome);
         }

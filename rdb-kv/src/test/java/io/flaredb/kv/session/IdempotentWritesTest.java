@@ -11,6 +11,7 @@ import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.StorageEngine;
@@ -18,6 +19,7 @@ import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -311,5 +313,44 @@ class IdempotentWritesTest extends StateMachineFixture {
         assertThatThrownBy(() -> apply(id(1, 1), new Command.CasBatch(List.of(check, check))))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("twice");
+    }
+
+    /** After a merge, one region receives the parts of a forwarded write under one request ID. */
+    @Test
+    void doesNotAcknowledgeAnotherPartOfAWriteAsADuplicate() {
+        apply(id(1, 1), puttingAll("c", "a"));
+        apply(id(2, 1), deletingRange("", "m"));
+        flushAndReopen();
+
+        assertThat(
+                        List.of(
+                                apply(id(1, 1), puttingAll("c", "a", "x")),
+                                apply(id(1, 1), puttingAll("x")),
+                                apply(id(2, 1), deletingRange("", "")),
+                                apply(id(2, 1), deletingRange("m", ""))))
+                .hasOnlyElementsOfType(DedupResult.Expired.class);
+    }
+
+    /** After a split, each region receives a smaller part. */
+    @Test
+    void acknowledgesAnySubsetOfAnAppliedPart() {
+        apply(id(1, 1), puttingAll("c", "a"));
+        apply(id(2, 1), deletingRange("m", ""));
+
+        assertThat(
+                        List.of(
+                                apply(id(1, 1), puttingAll("c", "a")),
+                                apply(id(1, 1), puttingAll("c")),
+                                apply(id(2, 1), deletingRange("p", ""))))
+                .hasOnlyElementsOfType(DedupResult.Duplicate.class);
+    }
+
+    private static Command puttingAll(String... keys) {
+        return new Command.RawPutAll(
+                Stream.of(keys).map(key -> new RawEntry(Bytes.utf8(key), Bytes.EMPTY)).toList());
+    }
+
+    private static Command deletingRange(String start, String end) {
+        return new Command.CasDeleteRange(new KeyRange(Bytes.utf8(start), Bytes.utf8(end)));
     }
 }

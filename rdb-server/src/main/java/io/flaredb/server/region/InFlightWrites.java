@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.RaftCommand;
@@ -20,8 +21,9 @@ final class InFlightWrites {
     /** Smaller writes are not tracked, because replicating a duplicate costs little. */
     static final int MIN_BYTES = 4 * 1024;
 
-    /** The part of a request ID that is the same in every attempt. */
-    private record WriteKey(long clientId, long sessionStartMillis, long sequence, long owner) {}
+    /** The values that are the same in every attempt. */
+    private record WriteKey(
+            long clientId, long sessionStartMillis, long sequence, long owner, KeyRange part) {}
 
     // bounded by WriteAdmission
     private final Map<WriteKey, CompletableFuture<ApplyResult>> outcomes =
@@ -36,7 +38,12 @@ final class InFlightWrites {
         }
         ClientRequestId id = write.id();
         WriteKey key =
-                new WriteKey(id.clientId(), id.sessionStartMillis(), id.sequence(), id.owner());
+                new WriteKey(
+                        id.clientId(),
+                        id.sessionStartMillis(),
+                        id.sequence(),
+                        id.owner(),
+                        write.command().partRange());
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
         CompletableFuture<ApplyResult> earlier = outcomes.putIfAbsent(key, outcome);
         if (earlier != null) {

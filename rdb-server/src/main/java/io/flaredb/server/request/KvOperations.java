@@ -3,6 +3,8 @@ package io.flaredb.server.request;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasBatchRequest;
@@ -39,6 +41,7 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
@@ -355,11 +358,25 @@ final class KvOperations {
                     request.getRequestId(),
                     ResponseMapper::resolveLeaseWrite);
         }
-        // Without a key, the request could fence any write in the region.
-        KeyScope scope =
-                request.hasKey()
-                        ? KeyScope.of(KvRequestValidator.key(request.getKey()))
-                        : new KeyScope.ScanRange(KeyRange.ALL, false);
-        return new Resolve<>(scope, request.getRequestId(), ResponseMapper::resolveWrite);
+        if (!request.hasKey()) { // the request could fence any write in the region
+            return new Resolve<>(
+                    new KeyScope.ScanRange(KeyRange.ALL, false),
+                    request.getRequestId(),
+                    ResponseMapper::resolveWrite);
+        }
+        Bytes key = KvRequestValidator.key(request.getKey());
+        return new Resolve<>(
+                KeyScope.of(key),
+                request.getRequestId(),
+                result -> ResponseMapper.resolveWrite(outcomeAt(key, result)));
+    }
+
+    /** The record of one part of a multi-region write says nothing about the other parts. */
+    private static DedupResult outcomeAt(Bytes key, DedupResult result) {
+        if (result instanceof DedupResult.Duplicate(CommandResult.Written(var part))
+                && !part.contains(key)) {
+            throw RegionErrors.sessionExpired(0);
+        }
+        return result;
     }
 }

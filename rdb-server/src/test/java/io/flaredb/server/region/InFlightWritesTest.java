@@ -8,9 +8,11 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class InFlightWritesTest {
@@ -61,5 +63,24 @@ class InFlightWritesTest {
 
         assertThat(proposals).hasSize(2);
         assertThat(retry).isNotDone();
+    }
+
+    @Test
+    void proposesEachPartOfAMultiRegionWrite() {
+        var inFlight = new InFlightWrites();
+        var outcomes =
+                Stream.of("a", "x")
+                        .map(key ->
+                                new RawEntry(
+                                        Bytes.utf8(key),
+                                        Bytes.wrap(new byte[InFlightWrites.MIN_BYTES])))
+                        .map(entry ->
+                                new RaftCommand.IdempotentWrite(
+                                        new ClientRequestId(1, 1, 1, 1),
+                                        0,
+                                        new Command.RawPutAll(List.of(entry))))
+                        .map(part -> inFlight.proposeOrJoin(part, CompletableFuture::new));
+
+        assertThat(outcomes).doesNotHaveDuplicates();
     }
 }

@@ -104,6 +104,18 @@ class KvOperationsTest {
     }
 
     @Test
+    void doesNotResolveAKeyWithTheResultOfAnotherPartOfTheWrite() {
+        call(KvMethod.RAW_DELETE_RANGE, deleteRange("c", "e").setRequestId(id(1)).build());
+        var request = ResolveWriteRequest.newBuilder().setContext(context).setRequestId(id(1));
+
+        var inside = call(KvMethod.RESOLVE_WRITE, request.setKey(copyFromUtf8("d")).build());
+        var outside = call(KvMethod.RESOLVE_WRITE, request.setKey(copyFromUtf8("e")).build());
+
+        assertThat(inside.hasWritten()).isTrue();
+        assertThat(outside.getRegionError().hasSessionExpired()).isTrue();
+    }
+
+    @Test
     void deletesNothingForEmptyOrInvertedRange() {
         for (var method : List.of(KvMethod.RAW_DELETE_RANGE, KvMethod.CAS_DELETE_RANGE)) {
             assertThat(call(method, deleteRange("c", "c").build()).hasRegionError()).isFalse();

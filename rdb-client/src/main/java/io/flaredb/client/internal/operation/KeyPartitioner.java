@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -112,9 +113,16 @@ final class KeyPartitioner {
         }
 
         private void startGroup(RegionRef region) {
-            Group<T> group = new Group<>(region.range(), new ArrayList<>());
+            // Groups must not overlap, even if regions have merged since an earlier lookup.
+            Bytes key = keyOf.apply(items.get(next));
+            var below = byStartKey.floorEntry(key);
+            KeyRange gap =
+                    new KeyRange(
+                            below == null ? Bytes.EMPTY : below.getValue().range().endExclusive(),
+                            Objects.requireNonNullElse(byStartKey.higherKey(key), Bytes.EMPTY));
+            Group<T> group = new Group<>(region.range().intersect(gap), new ArrayList<>());
             group.items().add(items.get(next++));
-            byStartKey.put(region.range().startInclusive(), group);
+            byStartKey.put(group.range().startInclusive(), group);
             groups.add(group.items());
         }
     }

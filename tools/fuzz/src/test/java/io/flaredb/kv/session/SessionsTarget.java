@@ -3,6 +3,7 @@ package io.flaredb.kv.session;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.kv.command.CommandResult;
@@ -28,6 +29,7 @@ public final class SessionsTarget implements FuzzTarget {
         results.add(ResultCodec.fenced());
         Stream.of(
                         new CommandResult.Written(),
+                        new CommandResult.Written(KeyRange.startingWith(Bytes.utf8("k"))),
                         new CommandResult.Swapped(1),
                         new CommandResult.Incremented(1, 2),
                         new CommandResult.NotAnInteger(),
