@@ -16,6 +16,7 @@
   </licenses>
 
   <modules>
+    <module>tools/testlog</module>
     <module>rdb-bytes</module>
     <module>rdb-proto</module>
     <module>rdb-net</module>
@@ -28,6 +29,7 @@
     <module>rdb-raft</module>
     <module>rdb-pd</module>
     <module>rdb-client</module>
+    <module>rdb-client-shaded</module>
     <module>rdb-server</module>
     <module>rdb-embedded</module>
     <module>rdb-node</module>
@@ -74,7 +76,7 @@
     <!-- Test JVMs are too short-lived to benefit from the C2 compiler. Disabling it saves a quarter of
          their CPU time. .mvn/jvm.config does the same for Maven, which halves the CPU time of
          compilation. -->
-    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx1g</flaredb.test.jvm.flags>
+    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx1g --sun-misc-unsafe-memory-access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
     <!-- The number of test classes that run concurrently, each on one thread. Many tests mostly wait
          for elections and timeouts. -->
     <flaredb.test.classes>3</flaredb.test.classes>
@@ -634,6 +636,34 @@
   </build>
 
   <profiles>
+    <profile>
+      <!-- Every module that has tests sends their output to files. -->
+      <id>test-output</id>
+      <activation>
+        <file>
+          <exists>${basedir}/src/test/java</exists>
+        </file>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.flaredb</groupId>
+          <artifactId>rdb-testlog</artifactId>
+          <version>${project.version}</version>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <!-- The check before a commit; see CONTRIBUTING.md. -->
+      <id>quick</id>
+      <properties>
+        <test>ArchitectureTest,SourceTreeTest,ConfigReferenceTest,EmbeddedContractTest,RemoteContractTest,io/flaredb/bytes/**/*Test,io/flaredb/kv/**/*Test</test>
+        <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
+      </properties>
+      <build>
+        <defaultGoal>spotless:check test</defaultGoal>
+      </build>
+    </profile>
     <profile>
       <!-- Builds target/flaredb-VERSION-linux-ARCH.tar.gz for the platform of the build machine. -->
       <id>dist</id>

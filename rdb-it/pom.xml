@@ -16,6 +16,8 @@
     <log4j.version>2.25.3</log4j.version>
     <older.grpc.version>1.68.1</older.grpc.version>
     <older.protobuf.version>3.25.5</older.protobuf.version>
+    <unsupported.grpc.version>1.58.0</unsupported.grpc.version>
+    <unsupported.protobuf.version>3.19.6</unsupported.protobuf.version>
     <!-- The sizes of the crash and failover tests, and whether a missing tool fails a test. The
          scripts and CI override these properties. -->
     <flaredb.it.kills>3</flaredb.it.kills>
@@ -73,6 +75,13 @@
     <dependency>
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-testcerts</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-client-shaded</artifactId>
+      <version>${project.version}</version>
+      <type>pom</type> <!-- only orders the build -->
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -180,6 +189,64 @@
               </artifactItems>
             </configuration>
           </execution>
+          <execution>
+            <!-- Downloads libraries that are too old for the unshaded client. -->
+            <id>unsupported-libraries</id>
+            <phase>pre-integration-test</phase>
+            <goals>
+              <goal>copy</goal>
+            </goals>
+            <configuration>
+              <outputDirectory>${project.build.directory}/unsupported-libraries</outputDirectory>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-api</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-context</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-core</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-netty-shaded</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-protobuf</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-protobuf-lite</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-stub</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>io.grpc</groupId>
+                  <artifactId>grpc-util</artifactId>
+                  <version>${unsupported.grpc.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>com.google.protobuf</groupId>
+                  <artifactId>protobuf-java</artifactId>
+                  <version>${unsupported.protobuf.version}</version>
+                </artifactItem>
+              </artifactItems>
+            </configuration>
+          </execution>
         </executions>
       </plugin>
       <plugin>
@@ -189,6 +256,7 @@
           <argLine>${flaredb.test.jvm.flags}</argLine>
           <trimStackTrace>false</trimStackTrace>
           <systemPropertyVariables>
+            <flaredb.it.version>${project.version}</flaredb.it.version>
             <flaredb.it.kills>${flaredb.it.kills}</flaredb.it.kills>
             <flaredb.it.powerLosses>${flaredb.it.powerLosses}</flaredb.it.powerLosses>
             <flaredb.it.failovers>${flaredb.it.failovers}</flaredb.it.failovers>

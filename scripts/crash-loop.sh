@@ -51,6 +51,6 @@ find_java || exit 2
 maven . -pl rdb-it -am verify \
     -Dtest=NoUnitTests -Dit.test=CrashLoopIT \
     -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false \
-    -Dflaredb.it.javaOptions= \
+    -Dflaredb.it.javaOptions= -Dflaredb.test.console \
     -Dflaredb.it.strict=true \
     -Dflaredb.it.kills="$kills" -Dflaredb.it.powerLosses="$power_losses" -Dflaredb.it.seed="$seed"

@@ -8,23 +8,43 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 
-/**
- * A sample application that runs in source-file mode on an older JDK, with only the client library
- * and its dependencies on the class path.
- */
+/** A sample application for Java 17 that needs only the client library. */
 public class Session {
     /** The timeout is long because startup can be slow on a loaded machine. */
     private static final FlareDbOptions OPTIONS = FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
 
+    /** Takes the addresses of a plaintext and a TLS server, and the CA, certificate and key files. */
     public static void main(String[] args) throws Exception {
-        Bytes key = Bytes.utf8("greeting");
-        try (FlareDb db = FlareDb.connect(args[0], OPTIONS)) {
+        run(args[0], OPTIONS);
+        run(args[1], OPTIONS.withTls(Path.of(args[2]), Path.of(args[3]), Path.of(args[4])));
+        Files.readAllLines(Path.of("/proc/self/maps")).stream()
+                .filter(mapping -> mapping.contains("tcnative"))
+                .forEach(System.out::println);
+        try {
+            FlareDb.openEmbedded(Path.of("never-made"));
+            throw new AssertionError("opened an embedded store without its module");
+        } catch (RequestRejectedException e) {
+            int java = Runtime.version().feature();
+            expect(
+                    java < 25
+                            ? "an embedded FlareDB requires Java 25 or newer; this is Java " + java
+                            : "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path, without rdb-client-shaded",
+                    e.getMessage());
+        }
+        System.out.println("done");
+    }
+
+    private static void run(String address, FlareDbOptions options) throws Exception {
+        Bytes key = Bytes.utf8("greeting-" + UUID.randomUUID()); // several runs share a server
+        try (FlareDb db = FlareDb.connect(address, options)) {
             db.raw().put(key, Bytes.utf8("hello"));
             expect("hello", db.raw().get(key).map(Bytes::utf8).orElseThrow());
             db.raw().batchPut(Map.of(Bytes.utf8("a"), Bytes.utf8("1"), Bytes.utf8("b"), Bytes.utf8("2")));
@@ -34,7 +54,7 @@ public class Session {
             for (KeyValue pair : db.raw().scan(KeyRange.ALL)) {
                 pairs.add(pair.key().utf8() + "=" + pair.value().utf8());
             }
-            expect(List.of("a=1", "b=2", "greeting=hello"), pairs);
+            expect(List.of("a=1", "b=2", key.utf8() + "=hello"), pairs);
             db.raw().async().delete(key).get();
             expect(true, db.raw().get(key).isEmpty());
 
@@ -51,18 +71,6 @@ public class Session {
                     db.cas().batch(List.of(CasOperation.swap(key, 3, Bytes.utf8("three")))));
             expect(true, db.tso().next() < db.tso().next());
         }
-        try {
-            FlareDb.openEmbedded(Path.of("never-made"));
-            throw new AssertionError("opened an embedded store without its module");
-        } catch (RequestRejectedException e) {
-            int java = Runtime.version().feature();
-            expect(
-                    java < 25
-                            ? "an embedded FlareDB requires Java 25 or newer; this is Java " + java
-                            : "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path",
-                    e.getMessage());
-        }
-        System.out.println("done");
     }
 
     private static void expect(Object expected, Object actual) {

@@ -54,6 +54,7 @@ class ArchitectureTest {
                         .withImportOption(location -> !location.contains("io/flaredb/it/"))
                         .withImportOption(location -> !location.contains("io/flaredb/shaded/"))
                         .withImportOption(location -> !location.contains("io/flaredb/testcerts/"))
+                        .withImportOption(location -> !location.contains("io/flaredb/testlog/"))
                         .importPackages("io.flaredb");
     }
 

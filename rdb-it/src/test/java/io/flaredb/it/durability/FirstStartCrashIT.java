@@ -82,6 +82,7 @@ class FirstStartCrashIT {
     }
 
     private void assertRecovers(PowerLoss loss, Command command) throws IOException {
+        System.out.println("seed " + SEED);
         Random random = new Random(SEED);
         int firstSync = 1 + random.nextInt(STRIDE);
         int sync = firstSync;

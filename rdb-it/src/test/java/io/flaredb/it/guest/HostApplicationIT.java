@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
+import io.flaredb.it.process.OneJar;
 import java.io.File;
 import java.io.IOException;
 import java.lang.module.ModuleFinder;
@@ -16,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.spi.ToolProvider;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -43,6 +45,7 @@ class HostApplicationIT {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("full")
     void log4jAsyncLoggersWork(ClassPathOrder order) throws IOException {
         ProcessResult host =
                 run(
@@ -83,11 +86,23 @@ class HostApplicationIT {
     }
 
     @Test
+    @Tag("full")
     void startsWhenProtobufRejectsVulnerableGeneratedCode() throws IOException {
         run(
                 "-cp",
                 flareDbJars(),
                 "-Dcom.google.protobuf.error_on_unsafe_pre22_gencode=true",
+                source("SystemPropertiesHost"));
+    }
+
+    @Test
+    void startsFromOneJar() throws IOException {
+        List<Path> jars =
+                Arrays.stream(flareDbJars().split(File.pathSeparator)).map(Path::of).toList();
+
+        run(
+                "-cp",
+                OneJar.pack(jars.reversed(), directory).toString(),
                 source("SystemPropertiesHost"));
     }
 

@@ -38,6 +38,10 @@ public final class HostResolver {
     /** How long the address of another server is avoided. The right server may move there. */
     private static final long WRONG_ADDRESS_NANOS = TimeUnit.SECONDS.toNanos(2);
 
+    static {
+        GrpcRuntime.restoreDefaultLoadBalancer();
+    }
+
     /** Looks up the IP addresses of a host name. It may block. */
     @FunctionalInterface
     public interface Lookup {
@@ -69,11 +73,13 @@ public final class HostResolver {
         this.detector = new StaleAddressDetector(host, this::refresh, this::avoid);
     }
 
-    /** Installs this resolver in a channel, unless the host is an IP address. Call it once. */
+    /**
+     * Installs this resolver in a channel, or gRPC's if the host is an IP address. Call it once.
+     */
     @SuppressWarnings("deprecation") // the alternative registers a resolver for the whole JVM
     public <B extends ManagedChannelBuilder<B>> B install(B builder) {
         if (host.contains(":") || host.matches("[0-9.]+")) {
-            return builder;
+            return builder.nameResolverFactory(GrpcRuntime.defaultResolver());
         }
         return builder.intercept(detector)
                 .nameResolverFactory(

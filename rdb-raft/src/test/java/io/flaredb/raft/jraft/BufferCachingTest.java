@@ -17,6 +17,7 @@ class BufferCachingTest {
                                 List.of(
                                         Path.of(System.getProperty("java.home"), "bin", "java")
                                                 .toString(),
+                                        "-Dslf4j.internal.verbosity=ERROR",
                                         "-cp",
                                         System.getProperty("java.class.path"),
                                         BufferCachingTest.class.getName()))

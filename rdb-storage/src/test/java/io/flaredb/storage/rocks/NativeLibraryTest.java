@@ -16,6 +16,7 @@ class NativeLibraryTest {
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                                 "--enable-native-access=ALL-UNNAMED",
                                 "-Djava.io.tmpdir=" + temp,
+                                "-Dslf4j.internal.verbosity=ERROR",
                                 "-cp",
                                 System.getProperty("java.class.path"),
                                 NativeLibraryTest.class.getName())

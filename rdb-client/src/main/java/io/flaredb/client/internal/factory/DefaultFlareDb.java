@@ -4,6 +4,7 @@ import io.flaredb.client.CasKv;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RawKv;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
 import io.flaredb.client.internal.administration.AuthClient;
@@ -34,6 +35,7 @@ import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.watch.Watches;
+import io.flaredb.net.connect.GrpcRuntime;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.concurrent.Executor;
@@ -75,6 +77,10 @@ public final class DefaultFlareDb implements FlareDb {
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
     public static FlareDb connect(String endpoints, FlareDbOptions options) {
+        String problem = GrpcRuntime.findProblem();
+        if (problem != null) {
+            throw new RequestRejectedException(problem);
+        }
         return open(
                 "flaredb-client-timer",
                 timer ->

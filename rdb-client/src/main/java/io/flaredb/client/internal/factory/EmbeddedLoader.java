@@ -44,7 +44,7 @@ public final class EmbeddedLoader {
                 ServiceLoader.load(EmbeddedProvider.class, classLoader).findFirst();
         if (provider.isEmpty()) {
             throw new RequestRejectedException(
-                    "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path");
+                    "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path, without rdb-client-shaded");
         }
         return DefaultFlareDb.open(
                 "flaredb-embedded-timer",

@@ -19,7 +19,7 @@ class EmbeddedLoaderTest {
         assertThatThrownBy(() -> FlareDb.openEmbedded(dataDir))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessage(
-                        "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path");
+                        "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path, without rdb-client-shaded");
         assertThat(dataDir).isEmptyDirectory();
     }
 

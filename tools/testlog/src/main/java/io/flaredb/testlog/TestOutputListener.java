@@ -1,0 +1,183 @@
+package io.flaredb.testlog;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.FileOutputStream;
+import java.io.FileReader;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Comparator;
+import java.util.Deque;
+import java.util.Map;
+import java.util.Timer;
+import java.util.TimerTask;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.platform.engine.TestExecutionResult;
+import org.junit.platform.engine.support.descriptor.ClassSource;
+import org.junit.platform.launcher.TestExecutionListener;
+import org.junit.platform.launcher.TestIdentifier;
+import org.junit.platform.launcher.TestPlan;
+
+/**
+ * Sends standard output and standard error to {@code target/test-output/CLASS.log}, and prints an
+ * excerpt when a test fails. {@code -Dflaredb.test.console} disables this. Surefire's own
+ * redirection never shows the files, and CI keeps only the console.
+ *
+ * <p>Test classes run concurrently. A thread's output belongs to the class that started the thread.
+ * A pooled thread can outlive that class, and then writes to all running classes.
+ */
+public final class TestOutputListener implements TestExecutionListener {
+    private static final Path DIRECTORY = Path.of("target", "test-output").toAbsolutePath();
+    private static final int SHOWN_LINES = 150;
+    private static final int SHOWN_SEEDS = 10;
+    private static final long OVERDUE_MINUTES = 5;
+    private static final ThreadLocal<@Nullable ClassLog> OWNER = new InheritableThreadLocal<>();
+
+    private final boolean enabled = !Boolean.getBoolean("flaredb.test.console");
+    private final Map<String, ClassLog> running = new ConcurrentHashMap<>(); // by unique ID
+    private final AtomicInteger tests = new AtomicInteger();
+    private final AtomicInteger failures = new AtomicInteger();
+    private final Timer watchdog = new Timer("test-watchdog", true);
+    private volatile PrintStream console = System.out;
+
+    @Override
+    public void testPlanExecutionStarted(TestPlan plan) {
+        console = System.out; // Surefire has replaced it by now
+        if (enabled) {
+            System.setOut(new PrintStream(new Router(), false, UTF_8));
+            System.setErr(System.out);
+        }
+    }
+
+    @Override
+    public void executionStarted(TestIdentifier test) {
+        if (enabled && test.getSource().orElse(null) instanceof ClassSource source) {
+            ClassLog log = new ClassLog(test.getUniqueId(), source.getClassName());
+            running.put(log.id, log);
+            watchdog.schedule(log, TimeUnit.MINUTES.toMillis(OVERDUE_MINUTES));
+        }
+        ClassLog log = logOf(test);
+        OWNER.set(log);
+        if (log != null) {
+            log.out.println("--- " + test.getDisplayName());
+        }
+    }
+
+    @Override
+    public void executionFinished(TestIdentifier test, TestExecutionResult result) {
+        if (test.isTest()) {
+            tests.incrementAndGet();
+        }
+        ClassLog log = logOf(test);
+        if (result.getStatus() == TestExecutionResult.Status.FAILED) {
+            failures.incrementAndGet();
+            if (log != null) {
+                log.show("FAILED " + test.getDisplayName());
+            }
+        }
+        if (log != null && running.remove(test.getUniqueId(), log)) {
+            log.cancel();
+            log.out.close();
+        }
+    }
+
+    @Override
+    public void testPlanExecutionFinished(TestPlan plan) {
+        System.setOut(console);
+        if (tests.get() > 0) {
+            console.println(
+                    "%s: Tests run: %d, Failures: %d"
+                            .formatted(
+                                    Path.of("").toAbsolutePath().getFileName(),
+                                    tests.get(),
+                                    failures.get()));
+        }
+    }
+
+    /** Returns the log of the innermost class that contains the test. */
+    private @Nullable ClassLog logOf(TestIdentifier test) {
+        return running.values().stream()
+                .filter(log -> test.getUniqueId().startsWith(log.id))
+                .max(Comparator.comparingInt(log -> log.id.length()))
+                .orElse(null);
+    }
+
+    private final class Router extends OutputStream {
+        @Override
+        public void write(int value) {
+            write(new byte[] {(byte) value}, 0, 1);
+        }
+
+        @Override
+        public void write(byte[] bytes, int offset, int length) {
+            ClassLog own = OWNER.get();
+            if (own != null && running.containsKey(own.id)) {
+                own.out.write(bytes, offset, length);
+            } else {
+                running.values().forEach(log -> log.out.write(bytes, offset, length));
+            }
+        }
+    }
+
+    /** The output of one class. As a task, it reports that the class may hang. */
+    private final class ClassLog extends TimerTask {
+        final String id;
+        final Path file;
+        final PrintStream out;
+
+        ClassLog(String id, String className) {
+            this.id = id;
+            this.file = DIRECTORY.resolve(className + ".log");
+            try {
+                Files.createDirectories(DIRECTORY);
+                // Unlike a channel, this stream survives the interruption of a writing thread.
+                this.out = new PrintStream(new FileOutputStream(file.toFile()), false, UTF_8);
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
+        }
+
+        @Override
+        public void run() {
+            show("STILL RUNNING after " + OVERDUE_MINUTES + " minutes");
+        }
+
+        /** Prints the last lines, and the last seeds before them. */
+        void show(String reason) {
+            Deque<String> seeds = new ArrayDeque<>();
+            Deque<String> last = new ArrayDeque<>();
+            try (var reader = new BufferedReader(new FileReader(file.toFile(), UTF_8))) {
+                for (String line = reader.readLine(); line != null; line = reader.readLine()) {
+                    last.add(line);
+                    String dropped = last.size() > SHOWN_LINES ? last.remove() : "";
+                    if (dropped.contains("seed")) {
+                        seeds.add(dropped);
+                    }
+                    if (seeds.size() > SHOWN_SEEDS) {
+                        seeds.remove();
+                    }
+                }
+            } catch (IOException e) {
+                last.add("cannot read the file: " + e);
+            }
+            console.println(
+                    Stream.concat(seeds.stream(), last.stream())
+                            .collect(
+                                    Collectors.joining(
+                                            "\n  | ",
+                                            reason + "; the end of " + file + ":\n  | ",
+                                            "")));
+        }
+    }
+}
