@@ -177,8 +177,7 @@ class ClientCompatibilityIT {
                 .containsExactlyInAnyOrderElementsOf(
                         module.packages().stream()
                                 .filter(name ->
-                                        !name.matches(
-                                                "io\\.flaredb\\.(net|client\\.internal)\\b.*"))
+                                        !name.matches("io\\.flaredb\\.(net|\\w+\\.internal)\\b.*"))
                                 .toList());
     }
 
