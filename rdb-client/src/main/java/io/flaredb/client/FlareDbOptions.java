@@ -248,4 +248,11 @@ public final class FlareDbOptions {
     public boolean endpointsOnly() {
         return endpointsOnly;
     }
+
+    /** Describes the settings for logs. Omits the token and the credentials. */
+    @Override
+    public String toString() {
+        return "FlareDbOptions[timeout=%s, maxInFlight=%d, endpointsOnly=%b]"
+                .formatted(timeout, maxInFlight, endpointsOnly);
+    }
 }
