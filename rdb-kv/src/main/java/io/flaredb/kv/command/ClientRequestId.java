@@ -14,10 +14,7 @@ package io.flaredb.kv.command;
  */
 public record ClientRequestId(
         long clientId, long sessionStartMillis, long sequence, long lowestInFlight, long owner) {
-    /**
-     * The owner of the sessions of unauthenticated callers, and of all sessions at cluster version
-     * 1.
-     */
+    /** The owner of the sessions of unauthenticated callers. */
     public static final long NO_OWNER = 0;
 
     /**

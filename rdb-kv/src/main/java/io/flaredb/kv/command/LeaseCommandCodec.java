@@ -11,7 +11,7 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Encodes and decodes the lease commands for {@link CommandCodec}. They need cluster version 3.
+ * Encodes and decodes the lease commands for {@link CommandCodec}.
  *
  * <pre>
  * grant lease    [u8 36][u64 ID prefix][u64 TTL ms][u32 owner limit][u32 region limit][owner]

@@ -27,9 +27,9 @@ import org.jspecify.annotations.Nullable;
  * expired, never as new. A wrong clock can therefore force a client to start a new session, but
  * cannot cause a write to execute twice.
  *
- * <p>A write and its retry can differ in whether they have an owner, because leaders learn the
- * cluster version at different times. A request with an owner therefore continues a session that
- * has none. A request without an owner is rejected as expired if any owner has its session.
+ * <p>A write and its retry can differ in whether they have an owner, because TLS can be enabled or
+ * disabled between them. A request with an owner therefore continues a session that has none. A
+ * request without an owner is rejected as expired if any owner has its session.
  *
  * <p>Confined to the apply thread, except that any thread may call {@link #idleSinceMillis} and
  * {@link #retainedFromMillis}.

@@ -17,6 +17,7 @@ import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.OnBehalfOf;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -28,7 +29,6 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.function.LongSupplier;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -147,12 +147,14 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         if (problem != null) {
             throw failure(Status.FAILED_PRECONDITION, problem);
         }
-        int version =
-                survey.nodes().stream()
-                        .mapToInt(node -> node.getVersion().getMaxClusterVersion())
-                        .min()
-                        .orElseThrow();
-        return create(request, nodes, version);
+        for (GetNodeInfoResponse node : survey.nodes()) {
+            String tooOld = ClusterVersion.findProblem(node.getVersion(), ClusterVersion.LATEST);
+            if (tooOld != null) {
+                throw failure(
+                        Status.FAILED_PRECONDITION, "node " + node.getAddress() + " " + tooOld);
+            }
+        }
+        return create(request, nodes);
     }
 
     private static void validate(InitClusterRequest request) {
@@ -208,8 +210,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         return response;
     }
 
-    private synchronized InitClusterResponse create(
-            InitClusterRequest request, int nodes, int version) {
+    private synchronized InitClusterResponse create(InitClusterRequest request, int nodes) {
         if (closed) {
             throw failure(Status.ABORTED, "node " + address.advertised() + " is shutting down");
         }
@@ -228,10 +229,9 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         pd.createCluster(
                 request.getClusterId(),
                 FIRST_MEMBER_ID,
-                Stream.concat(
-                                Stream.of(MetadataCodec.config(config)),
-                                Stream.of(MetadataCodec.clusterVersion(version)))
-                        .toList());
+                List.of(
+                        MetadataCodec.config(config),
+                        MetadataCodec.clusterVersion(ClusterVersion.LATEST)));
         LOG.info("created cluster {}", request.getClusterId());
         return InitClusterResponse.newBuilder().setNodes(nodes).build();
     }

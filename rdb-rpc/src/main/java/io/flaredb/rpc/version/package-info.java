@@ -1,7 +1,4 @@
-/**
- * The cluster version, which keeps new log commands, formats and RPCs disabled during a rolling
- * upgrade until every node supports them.
- */
+/** The cluster version, which keeps nodes of incompatible builds out of a cluster. */
 @NullMarked
 package io.flaredb.rpc.version;
 
