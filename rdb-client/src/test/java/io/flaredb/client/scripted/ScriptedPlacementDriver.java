@@ -17,6 +17,7 @@ import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.GetTsoResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.ListStoresResponse;
+import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScanRegionsRequest;
@@ -48,7 +49,11 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
     public volatile Function<GetTsoRequest, @Nullable GetTsoResponse> timestamps = this::allocate;
 
     /** The members, the leader and the responder that this server reports. */
-    public volatile GetClusterInfoResponse membership = GetClusterInfoResponse.getDefaultInstance();
+    public volatile GetClusterInfoResponse membership =
+            GetClusterInfoResponse.newBuilder()
+                    .setLeaderId(1)
+                    .setResponder(PdMember.newBuilder().setId(1))
+                    .build();
 
     /** If it is not null, the leader to which this server redirects route lookups. */
     public volatile @Nullable String redirect;

@@ -78,9 +78,7 @@ public final class PdLocator {
      */
     public record Server(String address, GetClusterInfoResponse info) {
         boolean isLeader() {
-            // A PD of a version without replication lists no members.
-            return (info.getMembersCount() == 0 && !info.hasResponder() && info.getLeaderId() == 0)
-                    || (info.hasResponder() && info.getResponder().getId() == info.getLeaderId());
+            return info.hasResponder() && info.getResponder().getId() == info.getLeaderId();
         }
     }
 

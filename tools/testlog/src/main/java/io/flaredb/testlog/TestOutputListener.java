@@ -50,10 +50,12 @@ public final class TestOutputListener implements TestExecutionListener {
     private final AtomicInteger failures = new AtomicInteger();
     private final Timer watchdog = new Timer("test-watchdog", true);
     private volatile PrintStream console = System.out;
+    private volatile PrintStream errors = System.err;
 
     @Override
     public void testPlanExecutionStarted(TestPlan plan) {
         console = System.out; // Surefire has replaced it by now
+        errors = System.err;
         if (enabled) {
             System.setOut(new PrintStream(new Router(), false, UTF_8));
             System.setErr(System.out);
@@ -95,6 +97,7 @@ public final class TestOutputListener implements TestExecutionListener {
     @Override
     public void testPlanExecutionFinished(TestPlan plan) {
         System.setOut(console);
+        System.setErr(errors);
         if (tests.get() > 0) {
             console.println(
                     "%s: Tests run: %d, Failures: %d"

@@ -1,0 +1,80 @@
+package io.flaredb.it;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
+
+import io.flaredb.testlog.TestOutputListener;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.nio.file.Path;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Disabled;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
+import org.junit.jupiter.api.parallel.Isolated;
+import org.junit.platform.launcher.core.LauncherConfig;
+import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
+import org.junit.platform.launcher.core.LauncherFactory;
+
+/**
+ * Runs sample tests under a second {@link TestOutputListener}, which replaces {@code System.out}.
+ */
+@Isolated
+@DisabledIfSystemProperty(named = "flaredb.test.console", matches = "true")
+class TestOutputTest {
+    @Disabled("run by the enclosing class")
+    static class Sample {
+        @Test
+        void passes() {
+            System.err.println("noise");
+        }
+
+        @Test
+        void fails() {
+            System.out.println("seed 42");
+            IntStream.range(0, 1_000).forEach(i -> System.err.println("line " + i));
+            throw new AssertionError();
+        }
+    }
+
+    @Test
+    void outputOfAPassingTestGoesOnlyToItsFile() {
+        PrintStream errors = System.err;
+
+        assertThat(consoleOf("passes"))
+                .contains("Tests run: 1, Failures: 0")
+                .doesNotContain("noise");
+        assertThat(Path.of("target/test-output", Sample.class.getName() + ".log"))
+                .content()
+                .contains("noise");
+        assertThat(System.err).isSameAs(errors);
+    }
+
+    @Test
+    void failureShowsItsSeedAndItsLastLines() {
+        assertThat(consoleOf("fails")).contains("seed 42", "line 999").doesNotContain("line 500");
+    }
+
+    private static String consoleOf(String method) {
+        ByteArrayOutputStream console = new ByteArrayOutputStream();
+        PrintStream original = System.out;
+        System.setOut(new PrintStream(console, true, UTF_8));
+        try {
+            LauncherFactory.create(
+                            LauncherConfig.builder()
+                                    .enableTestExecutionListenerAutoRegistration(false)
+                                    .build())
+                    .execute(
+                            LauncherDiscoveryRequestBuilder.request()
+                                    .selectors(selectMethod(Sample.class, method))
+                                    .configurationParameter(
+                                            "junit.jupiter.conditions.deactivate", "*")
+                                    .build(),
+                            new TestOutputListener());
+        } finally {
+            System.setOut(original);
+        }
+        return console.toString(UTF_8);
+    }
+}
