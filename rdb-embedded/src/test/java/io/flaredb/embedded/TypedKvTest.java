@@ -327,6 +327,30 @@ class TypedKvTest {
         }
     }
 
+    @Test
+    void malformedNameDoesNotAliasAnotherLock() {
+        assertThatThrownBy(() -> db.recipes().lock("l\ud83d"))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessageContaining("is not valid Unicode");
+        assertThatThrownBy(() -> db.recipes().async().election("l\ud83d"))
+                .isInstanceOf(InvalidRequestException.class);
+    }
+
+    @Test
+    void incrementDoesNotCreateACounterInAViewOfAnotherType() {
+        assertThatThrownBy(() -> texts.increment("k", 1)).hasMessageContaining("Codec.LONG");
+        assertThat(failureOf(texts.async().increment("k", 1)))
+                .isInstanceOf(InvalidRequestException.class);
+        assertThat(texts.count()).isZero();
+    }
+
+    @Test
+    @SuppressWarnings("NullAway")
+    void updateToNullNamesTheKey() {
+        assertThatThrownBy(() -> texts.update("k", old -> old.orElse(null)))
+                .hasMessageContaining(prefix + "k\" is null");
+    }
+
     /** Returns the failure as a dependent stage sees it, without unwrapping. */
     private static Throwable failureOf(CompletableFuture<?> future) {
         return future.handle((_, error) -> error).join();

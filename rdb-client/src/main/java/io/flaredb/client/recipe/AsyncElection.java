@@ -1,6 +1,7 @@
 package io.flaredb.client.recipe;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.text.StrictUtf8;
 import io.flaredb.client.watch.Watch;
 import java.time.Duration;
 import java.util.Optional;
@@ -16,7 +17,7 @@ public interface AsyncElection {
 
     /** Like {@link #campaign(Bytes)}, with a value in UTF-8. */
     default CompletableFuture<Leadership> campaign(String value) {
-        return campaign(Bytes.utf8(value));
+        return campaign(StrictUtf8.encode("value", value));
     }
 
     /** See {@link Election#tryCampaign}. */
@@ -24,7 +25,7 @@ public interface AsyncElection {
 
     /** Like {@link #tryCampaign(Bytes, Duration)}, with a value in UTF-8. */
     default CompletableFuture<Optional<Leadership>> tryCampaign(String value, Duration timeout) {
-        return tryCampaign(Bytes.utf8(value), timeout);
+        return tryCampaign(StrictUtf8.encode("value", value), timeout);
     }
 
     /** See {@link Election#leader}. */

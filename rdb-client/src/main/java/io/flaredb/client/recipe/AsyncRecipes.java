@@ -2,6 +2,7 @@ package io.flaredb.client.recipe;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AsyncRawKv;
+import io.flaredb.client.internal.text.StrictUtf8;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
@@ -19,12 +20,12 @@ public interface AsyncRecipes {
 
     /** Like {@link #lock(Bytes)}, with a name in UTF-8. */
     default AsyncDistributedLock lock(String name) {
-        return lock(Bytes.utf8(name));
+        return lock(StrictUtf8.encode("name", name));
     }
 
     /** Like {@link #lock(Bytes, Duration)}, with a name in UTF-8. */
     default AsyncDistributedLock lock(String name, Duration ttl) {
-        return lock(Bytes.utf8(name), ttl);
+        return lock(StrictUtf8.encode("name", name), ttl);
     }
 
     /** See {@link Recipes#election(Bytes)}. */
@@ -37,12 +38,12 @@ public interface AsyncRecipes {
 
     /** Like {@link #election(Bytes)}, with a name in UTF-8. */
     default AsyncElection election(String name) {
-        return election(Bytes.utf8(name));
+        return election(StrictUtf8.encode("name", name));
     }
 
     /** Like {@link #election(Bytes, Duration)}, with a name in UTF-8. */
     default AsyncElection election(String name, Duration ttl) {
-        return election(Bytes.utf8(name), ttl);
+        return election(StrictUtf8.encode("name", name), ttl);
     }
 
     /** See {@link Recipes#register(Bytes, Bytes)}. */

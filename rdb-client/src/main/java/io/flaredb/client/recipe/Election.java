@@ -1,6 +1,7 @@
 package io.flaredb.client.recipe;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.text.StrictUtf8;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.Watches;
 import java.time.Duration;
@@ -19,7 +20,7 @@ public interface Election {
 
     /** Like {@link #campaign(Bytes)}, with a value in UTF-8. */
     default Leadership campaign(String value) throws InterruptedException {
-        return campaign(Bytes.utf8(value));
+        return campaign(StrictUtf8.encode("value", value));
     }
 
     /** Like {@link #campaign}, with the timeout of {@link DistributedLock#tryAcquire}. */
@@ -28,7 +29,7 @@ public interface Election {
     /** Like {@link #tryCampaign(Bytes, Duration)}, with a value in UTF-8. */
     default Optional<Leadership> tryCampaign(String value, Duration timeout)
             throws InterruptedException {
-        return tryCampaign(Bytes.utf8(value), timeout);
+        return tryCampaign(StrictUtf8.encode("value", value), timeout);
     }
 
     /** Returns the current leader, with a linearizable read. */

@@ -3,6 +3,7 @@ package io.flaredb.client.recipe;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.text.StrictUtf8;
 import java.util.concurrent.CompletableFuture;
 
 /** One term as the leader of an {@link Election}. Closing it resigns. */
@@ -20,7 +21,7 @@ public interface Leadership extends HeldLock {
 
     /** Like {@link #proclaim(Bytes)}, with a value in UTF-8. */
     default boolean proclaim(String value) {
-        return proclaim(Bytes.utf8(value));
+        return proclaim(StrictUtf8.encode("value", value));
     }
 
     /** The non-blocking form of {@link #proclaim}. */

@@ -5,6 +5,7 @@ import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.text.StrictUtf8;
 import java.time.Duration;
 
 /**
@@ -38,12 +39,12 @@ public interface Recipes {
 
     /** Like {@link #lock(Bytes)}, with a name in UTF-8. */
     default DistributedLock lock(String name) {
-        return lock(Bytes.utf8(name));
+        return lock(StrictUtf8.encode("name", name));
     }
 
     /** Like {@link #lock(Bytes, Duration)}, with a name in UTF-8. */
     default DistributedLock lock(String name, Duration ttl) {
-        return lock(Bytes.utf8(name), ttl);
+        return lock(StrictUtf8.encode("name", name), ttl);
     }
 
     /** Returns the election with this name and the {@linkplain #DEFAULT_TTL default TTL}. */
@@ -59,12 +60,12 @@ public interface Recipes {
 
     /** Like {@link #election(Bytes)}, with a name in UTF-8. */
     default Election election(String name) {
-        return election(Bytes.utf8(name));
+        return election(StrictUtf8.encode("name", name));
     }
 
     /** Like {@link #election(Bytes, Duration)}, with a name in UTF-8. */
     default Election election(String name, Duration ttl) {
-        return election(Bytes.utf8(name), ttl);
+        return election(StrictUtf8.encode("name", name), ttl);
     }
 
     /** Registers a key with the {@linkplain #DEFAULT_TTL default TTL}. */

@@ -84,7 +84,7 @@ public final class AsyncTypedKv<V> {
 
     /** Like {@link #increment(String, long)}, but also sets or clears the key's expiry. */
     public CompletableFuture<IncrementResult> increment(String key, long delta, Expiry expiry) {
-        return Futures.started(() -> cas.increment(mapper.encodeKey(key), delta, expiry));
+        return Futures.started(() -> cas.increment(mapper.encodeCounterKey(key), delta, expiry));
     }
 
     /** See {@link TypedKv#delete(String, long)}. */

@@ -1,10 +1,10 @@
 package io.flaredb.client.typed;
 
-import com.google.common.base.Utf8;
 import com.google.common.primitives.Longs;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.text.StrictUtf8;
 import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
@@ -73,10 +73,7 @@ public interface Codec<V> {
     }
 
     private static byte[] encodeString(String text) {
-        int unused =
-                Utf8.encodedLength(
-                        text); // throws for an unpaired surrogate, which would become '?'
-        return text.getBytes(StandardCharsets.UTF_8);
+        return StrictUtf8.encode("value", text).unsafeArray();
     }
 
     private static long decodeLong(byte[] bytes) {

@@ -6,6 +6,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.text.StrictUtf8;
 import java.nio.charset.StandardCharsets;
 import java.util.Collection;
 import java.util.Collections;
@@ -18,18 +19,19 @@ import java.util.function.Function;
 
 /** Converts between the keys and values of a view and the stored ones. */
 record EntryMapper<V>(Bytes prefix, Codec<V> codec) {
-    static Bytes utf8(String role, String text) {
-        Objects.requireNonNull(text, role);
-        try {
-            return Codec.STRING.encode(text);
-        } catch (Exception e) {
-            throw new InvalidRequestException(
-                    role + " \"" + text + "\" is not valid Unicode: " + reason(e), e);
-        }
+    Bytes encodeKey(String key) {
+        return prefix.concat(StrictUtf8.encode("key", key));
     }
 
-    Bytes encodeKey(String key) {
-        return prefix.concat(utf8("key", key));
+    /** An increment creates a missing key, which another codec could not read. */
+    Bytes encodeCounterKey(String key) {
+        if (codec != Codec.LONG) {
+            throw new InvalidRequestException(
+                    "cannot increment key "
+                            + describe(encodeKey(key))
+                            + "; the view's codec must be Codec.LONG");
+        }
+        return encodeKey(key);
     }
 
     List<Bytes> encodeKeys(Collection<String> keys) {
@@ -56,7 +58,12 @@ record EntryMapper<V>(Bytes prefix, Codec<V> codec) {
     }
 
     Bytes encode(String key, V value) {
-        Objects.requireNonNull(value, "value");
+        Objects.requireNonNull(
+                value,
+                () ->
+                        "the value of key "
+                                + describe(encodeKey(key))
+                                + " is null; use delete to remove a key");
         try {
             return Objects.requireNonNull(codec.encode(value), "the codec returned null");
         } catch (Exception e) {

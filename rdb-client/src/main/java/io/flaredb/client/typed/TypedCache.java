@@ -38,7 +38,7 @@ public final class TypedCache<V> implements AutoCloseable {
         this.cache = cache;
     }
 
-    /** Returns the entry of a key without sending a request. */
+    /** Returns the entry of a key without sending a request. It reports no TTL and no lease. */
     public Optional<TypedEntry<V>> get(String key) {
         return cache.get(mapper.encodeKey(key)).map(found -> mapper.entry(key, found));
     }

@@ -12,6 +12,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
+import io.flaredb.client.internal.text.StrictUtf8;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.Watch;
@@ -62,7 +63,7 @@ public final class TypedKv<V> {
     public static <V> TypedKv<V> of(FlareDb db, String prefix, Codec<V> codec) {
         Objects.requireNonNull(codec, "codec");
         return new TypedKv<>(
-                db, db.cas(), new EntryMapper<>(EntryMapper.utf8("prefix", prefix), codec));
+                db, db.cas(), new EntryMapper<>(StrictUtf8.encode("prefix", prefix), codec));
     }
 
     /** Reads a key, if it exists. See {@link CasKv#get}. */
@@ -117,8 +118,8 @@ public final class TypedKv<V> {
     }
 
     /**
-     * Adds to a counter without conflicts. The value has the format of {@link Codec#LONG},
-     * whichever codec the view has. See {@link CasKv#increment(Bytes, long)}.
+     * Adds to a counter without conflicts. Fails with {@link InvalidRequestException} unless the
+     * codec is {@link Codec#LONG}. See {@link CasKv#increment(Bytes, long)}.
      */
     public IncrementResult increment(String key, long delta) {
         return increment(key, delta, Expiry.keep());
@@ -126,7 +127,7 @@ public final class TypedKv<V> {
 
     /** Like {@link #increment(String, long)}, but also sets or clears the key's expiry. */
     public IncrementResult increment(String key, long delta, Expiry expiry) {
-        return cas.increment(mapper.encodeKey(key), delta, expiry);
+        return cas.increment(mapper.encodeCounterKey(key), delta, expiry);
     }
 
     /** Deletes a key if it has the expected version. See {@link CasKv#delete}. */
