@@ -2,6 +2,7 @@ package io.flaredb.it;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeFalse;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
 
 import io.flaredb.testlog.TestOutputListener;
@@ -9,9 +10,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.Disabled;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 import org.junit.jupiter.api.parallel.Isolated;
 import org.junit.platform.launcher.core.LauncherConfig;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
@@ -21,9 +20,10 @@ import org.junit.platform.launcher.core.LauncherFactory;
  * Runs sample tests under a second {@link TestOutputListener}, which replaces {@code System.out}.
  */
 @Isolated
-@DisabledIfSystemProperty(named = "flaredb.test.console", matches = "true")
 class TestOutputTest {
-    @Disabled("run by the enclosing class")
+    private static volatile boolean runningSample;
+
+    /** The input of the tests below. It does not fail if an IDE runs it directly. */
     static class Sample {
         @Test
         void passes() {
@@ -34,7 +34,7 @@ class TestOutputTest {
         void fails() {
             System.out.println("seed 42");
             IntStream.range(0, 1_000).forEach(i -> System.err.println("line " + i));
-            throw new AssertionError();
+            assertThat(runningSample).isFalse();
         }
     }
 
@@ -57,6 +57,8 @@ class TestOutputTest {
     }
 
     private static String consoleOf(String method) {
+        assumeFalse(Boolean.getBoolean("flaredb.test.console"), "the listener is turned off");
+        runningSample = true;
         ByteArrayOutputStream console = new ByteArrayOutputStream();
         PrintStream original = System.out;
         System.setOut(new PrintStream(console, true, UTF_8));
@@ -74,6 +76,7 @@ class TestOutputTest {
                             new TestOutputListener());
         } finally {
             System.setOut(original);
+            runningSample = false;
         }
         return console.toString(UTF_8);
     }
