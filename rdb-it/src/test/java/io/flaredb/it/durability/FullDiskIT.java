@@ -244,7 +244,7 @@ class FullDiskIT {
                 FlareDb db = FlareDb.openEmbedded(data.resolve("embedded"))) {
             writeKeysToDelete(db);
 
-            disk.fill(0);
+            disk.takeFreeSpace();
 
             assertAcceptsOnlyDeletes(db);
         }

@@ -30,6 +30,7 @@ class ReplicatedFullDiskIT {
     private static final int SERVERS = 3;
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
     private static final Bytes KEY = Bytes.utf8("k");
+    private static final Bytes OTHER_KEY = Bytes.utf8("other");
     private static final int VALUE_BYTES = 256 * 1024;
 
     @TempDir Path directory;
@@ -49,7 +50,7 @@ class ReplicatedFullDiskIT {
             ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
             int full = ReplicaInspector.leader(cluster, db, KEY);
 
-            disks.get(full).fill(0);
+            disks.get(full).takeFreeSpace();
             await("another leader")
                     .atMost(FlareProcess.DEADLINE)
                     .until(() -> ReplicaInspector.leader(cluster, db, KEY) != full);
@@ -66,16 +67,25 @@ class ReplicatedFullDiskIT {
         try (ReplicatedCluster cluster = start(512, 512, 512)) {
             FlareDb db = cluster.client(TIMEOUT);
             db.raw().put(KEY, KEY);
+            db.raw().put(OTHER_KEY, KEY);
             ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
             int leader = ReplicaInspector.leader(cluster, db, KEY);
 
-            disks.get((leader + 1) % SERVERS).fill(0);
-            disks.get((leader + 2) % SERVERS).fill(0);
+            disks.get((leader + 1) % SERVERS).takeFreeSpace();
+            disks.get((leader + 2) % SERVERS).takeFreeSpace();
 
             assertThat(writeUntilRejected(db)).hasMessageContaining("disk full");
             db.raw().delete(KEY);
-            disks.get(leader).fill(0);
+            assertThat(db.raw().get(KEY)).isEmpty();
+            disks.get(leader).takeFreeSpace();
             db.raw().deleteRange(KeyRange.ALL);
+            assertThat(db.raw().get(OTHER_KEY)).isEmpty();
+
+            // The leader may accept a put before it learns that the followers are full. One of them
+            // then stores it for the quorum, and the other stops replicating until it has space.
+            for (SmallDisk disk : disks) {
+                disk.free();
+            }
             ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
         }
     }

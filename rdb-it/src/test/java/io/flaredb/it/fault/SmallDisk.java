@@ -74,13 +74,19 @@ public final class SmallDisk implements AutoCloseable {
      * to the disk concurrently.
      */
     public void fill(long bytesLeft) throws IOException {
+        fill(bytesLeft, Long.MAX_VALUE);
+    }
+
+    private void fill(long bytesLeft, long maxBytes) throws IOException {
+        long written = 0;
         FileStore disk = Files.getFileStore(directory); // slow, so look it up only once
         try (var ballast =
                 Files.newOutputStream(
                         ballast(), StandardOpenOption.CREATE, StandardOpenOption.APPEND)) {
             for (byte[] chunk : List.of(new byte[1 << 20], new byte[BLOCK_BYTES])) {
-                while (disk.getUsableSpace() - bytesLeft >= chunk.length) {
+                while (disk.getUsableSpace() - bytesLeft >= chunk.length && written < maxBytes) {
                     ballast.write(chunk);
+                    written += chunk.length;
                 }
             }
         } catch (IOException e) {
@@ -88,6 +94,14 @@ public final class SmallDisk implements AutoCloseable {
                 throw e; // the disk still has space, so this is a real error
             }
         }
+    }
+
+    /**
+     * Consumes the space that is free now. Unlike {@link #fill}, it leaves the space that a store
+     * releases from its reserve file in the meantime.
+     */
+    public void takeFreeSpace() throws IOException {
+        fill(0, directory.toFile().getUsableSpace());
     }
 
     /** Frees the space that {@link #fill} consumed. */
