@@ -70,8 +70,6 @@ class TestOutputTest {
                     .execute(
                             LauncherDiscoveryRequestBuilder.request()
                                     .selectors(selectMethod(Sample.class, method))
-                                    .configurationParameter(
-                                            "junit.jupiter.conditions.deactivate", "*")
                                     .build(),
                             new TestOutputListener());
         } finally {

@@ -104,7 +104,6 @@ public final class NodeServer implements AutoCloseable {
             StoreOptions storeOptions,
             PdOptions pdOptions,
             Consumer<Throwable> onFatal) {
-
         NodeServer node =
                 new NodeServer(directory, address, join, storeOptions, pdOptions, onFatal);
         try {

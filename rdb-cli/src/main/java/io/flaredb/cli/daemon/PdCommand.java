@@ -61,7 +61,6 @@ public final class PdCommand extends DaemonCommand {
 
     @Override
     protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
-
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
         List<HostAndPort> joinList = joinList();
         return daemon.run(environment, () -> start(address, dataDir, joinList, daemon));

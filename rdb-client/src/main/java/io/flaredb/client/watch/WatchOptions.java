@@ -19,7 +19,6 @@ public final class WatchOptions {
     private final @Nullable WatchCursor cursor;
 
     private WatchOptions(boolean initialState, @Nullable WatchCursor cursor) {
-
         this.initialState = initialState;
         this.cursor = cursor;
     }

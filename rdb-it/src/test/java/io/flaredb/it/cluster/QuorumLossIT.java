@@ -128,7 +128,6 @@ class QuorumLossIT {
     }
 
     private void assertReportedAsUnavailable(int survivor) {
-
         assertThat(cluster.cli().run("status").exitCode()).isEqualTo(5);
         awaitHealth(5, "unavailable", "region 1 is unavailable: it has no leader");
         assertThat(db.cluster().regions().getFirst().leaderStoreId()).isEmpty();

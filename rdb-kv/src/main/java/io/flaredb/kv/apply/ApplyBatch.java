@@ -113,7 +113,6 @@ public final class ApplyBatch implements AutoCloseable {
 
     /** Executes {@link RaftCommand.Expire}. */
     void expire(RaftCommand.Expire command) {
-
         command.keys().forEach(key -> executor.expireIfDue(index, key));
     }
 

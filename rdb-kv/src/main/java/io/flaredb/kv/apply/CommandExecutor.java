@@ -28,17 +28,14 @@ final class CommandExecutor {
 
     private final StorageBatch batch;
     private final LeaseExecutor leases;
-
     private final @Nullable List<KvChange> changes;
 
     /**
      * @param changes receives the changes in order; null if they are not needed
      */
     CommandExecutor(StorageBatch batch, LeaseExecutor leases, @Nullable List<KvChange> changes) {
-
         this.batch = batch;
         this.leases = leases;
-
         this.changes = changes;
     }
 

@@ -97,7 +97,6 @@ final class CommandCodec {
     }
 
     static ByteBuffer put(ByteBuffer out, Command command) {
-
         return switch (command) {
             case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
             case Command.RejectEndedLease(Bytes leaseId) ->

@@ -157,7 +157,6 @@ public final class RaftCommandCodec {
     }
 
     private static ByteBuffer putId(ByteBuffer out, ClientRequestId id) {
-
         return out.putLong(id.clientId())
                 .putLong(id.sessionStartMillis())
                 .putLong(id.sequence())

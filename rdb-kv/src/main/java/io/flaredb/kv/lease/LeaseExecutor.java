@@ -152,7 +152,6 @@ public final class LeaseExecutor {
     }
 
     private CommandResult expire(List<Bytes> leaseIds, Outage lastOutage) {
-
         long nowMillis = batch.variable(RegionVariable.REGION_TIME);
         for (Bytes leaseId : leaseIds) {
             LeaseRecord lease = find(leaseId);

@@ -47,7 +47,6 @@ class VersionUpgradeTest {
             assertThat(register(pd, 1, NEW).getClusterVersion()).isEqualTo(ClusterVersion.LATEST);
         }
         try (PdNode pd = open(NEW)) {
-
             assertThat(pd.leader().checkpoint().getClusterVersion())
                     .isEqualTo(ClusterVersion.LATEST);
             assertThat(pd.leader().store(1).getVersion()).isEqualTo(NEW);

@@ -118,7 +118,6 @@ final class KvOperations {
     /** Adds an entry that depends on the caller. Call it before {@link #prepare}. */
     <Q, R> void register(
             KvMethod<Q, R> method, BiFunction<Q, CallerIdentity, KvOperation<R>> entry) {
-
         entries.put(method, entry);
     }
 

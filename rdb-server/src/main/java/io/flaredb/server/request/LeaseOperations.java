@@ -63,7 +63,6 @@ final class LeaseOperations {
     }
 
     void addTo(KvOperations table) {
-
         table.register(KvMethod.LEASE_GRANT, LeaseOperations::grant);
         table.register(KvMethod.LEASE_KEEP_ALIVE, this::keepAlive);
         table.register(KvMethod.LEASE_REVOKE, this::revoke);

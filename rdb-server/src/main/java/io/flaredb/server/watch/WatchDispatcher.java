@@ -81,7 +81,6 @@ final class WatchDispatcher {
             WatchAdmission admission,
             WatchLimits limits,
             WatchMetrics metrics) {
-
         this.pages = pages;
         this.admission = admission;
         this.limits = limits;

@@ -263,7 +263,6 @@ class LeaseAccessTest {
 
     @Test
     void rejectsInvalidInput() {
-
         for (var request :
                 List.of(
                         grantRequest().setTtlMs(999),

@@ -259,7 +259,6 @@ public final class RocksStore implements AutoCloseable {
      * buffer.
      */
     public byte @Nullable [] get(ColumnFamily family, ReadOptions options, byte[] key) {
-
         try {
             return rocks.get(handle(family), options, key);
         } catch (RocksDBException e) {
@@ -475,7 +474,6 @@ public final class RocksStore implements AutoCloseable {
 
     /** Drains the write buffer and flushes all column families atomically. */
     public void flush() throws RocksDBException {
-
         buffered.drain();
         stallRetry.retryAfterDiskFull(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
     }
@@ -517,7 +515,6 @@ public final class RocksStore implements AutoCloseable {
     }
 
     public long[] approximateSizesBytes(ColumnFamily family, List<Range> ranges) {
-
         drainBeforeRead();
         return rocks.getApproximateSizes(
                 handle(family),

@@ -43,7 +43,6 @@ public final class RecipeClient implements Recipes {
             AsyncWatches lockWatches,
             Timer timer,
             FlareDbOptions options) {
-
         this.locks = new LockManager(cas, leases, lockWatches, timer, options.executor());
         var registrations =
                 new KeyRegistration.Client(cas, leases, lockWatches, timer, locks.executor);

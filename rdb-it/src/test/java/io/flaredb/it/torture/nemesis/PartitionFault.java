@@ -63,7 +63,6 @@ final class PartitionFault implements Fault {
 
     private static String partition(
             VirtualNetwork network, Shape shape, List<Integer> servers, RandomGenerator random) {
-
         int first = servers.getFirst();
         Set<Integer> others = Set.copyOf(servers.subList(1, servers.size()));
         return switch (shape) {
