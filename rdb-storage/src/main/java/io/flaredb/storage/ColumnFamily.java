@@ -28,6 +28,8 @@ public enum ColumnFamily {
     EXPIRY("expiry", Scope.USER_KEY),
     /** Leases, which are opaque to the storage engine. A lease ID is routed like a user key. */
     LEASES("leases", Scope.USER_KEY),
+    /** Prepared transactions and commit records, which are opaque to the storage engine. */
+    TRANSACTIONS("transactions", Scope.REGION),
     /**
      * The changes of watched regions, which are opaque to the storage engine. Each replica trims
      * its own, so checksums exclude them. A snapshot has all of a replica's entries or none.

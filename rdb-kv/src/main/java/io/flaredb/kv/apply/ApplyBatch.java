@@ -10,8 +10,11 @@ import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
+import io.flaredb.kv.transaction.TransactionStore;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionBounds;
@@ -31,6 +34,8 @@ import org.jspecify.annotations.Nullable;
 public final class ApplyBatch implements AutoCloseable {
     private final StorageBatch storage;
     private final SessionStore sessions;
+    private final TransactionStore transactionStore;
+    private final TransactionTable transactions;
     private final @Nullable ApplyObserver observer;
     private final List<KvChange> changes = new ArrayList<>();
     private final List<ExpiryObserver> expiryObservers;
@@ -45,18 +50,24 @@ public final class ApplyBatch implements AutoCloseable {
             StorageBatch storage,
             RegionBounds bounds,
             SessionStore sessions,
+            TransactionStore transactionStore,
             LeaseCounts leaseCounts,
             @Nullable ApplyObserver observer,
             List<ExpiryObserver> expiryObservers) {
         this.expiryObservers = expiryObservers;
         this.storage = storage;
         this.sessions = sessions;
+        this.transactionStore = transactionStore;
+        this.transactions = transactionStore.table();
         this.observer = observer;
         storage.advanceBounds(bounds); // the first batch stores the initial bounds
         this.leases = new LeaseExecutor(storage, bounds.range(), leaseCounts);
         this.executor =
                 new CommandExecutor(
-                        storage, leases, observer != null && isWatched() ? changes : null);
+                        storage,
+                        leases,
+                        transactions,
+                        observer != null && isWatched() ? changes : null);
     }
 
     /**
@@ -76,6 +87,7 @@ public final class ApplyBatch implements AutoCloseable {
      * Executes a write without deduplication.
      *
      * @throws IllegalArgumentException if the command is invalid; the batch remains usable
+     * @throws BlockedException if a transaction has locked one of its keys
      */
     public CommandResult apply(Command command) {
         return executor.execute(index, command);
@@ -145,7 +157,7 @@ public final class ApplyBatch implements AutoCloseable {
     void renewVersion(Bytes key) {
         CasValue current = storage.getVersioned(key);
         if (current != null) {
-            apply(new Command.CasPut(key, current.value()));
+            executor.put(index, key, current.value(), ExpiryChange.KEEP); // ignores locks
         }
     }
 
@@ -176,6 +188,7 @@ public final class ApplyBatch implements AutoCloseable {
      * @throws StorageException if the storage engine failed
      */
     public void commit() {
+        transactions.writeTo(storage);
         if (delta != null) {
             storage.writeRegionState(delta.toWriteSet());
         }
@@ -191,6 +204,7 @@ public final class ApplyBatch implements AutoCloseable {
         if (observer != null && isWatched()) {
             observer.onApplied(storage.applyState(), Collections.unmodifiableList(changes));
         }
+        transactions.committed();
     }
 
     private void notifyExpiryObservers() {
@@ -208,6 +222,9 @@ public final class ApplyBatch implements AutoCloseable {
     public void close() {
         if (!committed && delta != null) {
             sessions.invalidate(); // the cached table has changes that storage does not have
+        }
+        if (!committed && transactions.isDirty()) {
+            transactionStore.invalidate();
         }
         if (!committed) {
             leases.discard();

@@ -22,4 +22,7 @@ public sealed interface ApplyResult {
      * deduplication record, so its commands can be retried with a new route.
      */
     record WrongRange() implements ApplyResult {}
+
+    /** A transaction has blocked the command. It had no effect and left no deduplication record. */
+    record Blocked() implements ApplyResult {}
 }

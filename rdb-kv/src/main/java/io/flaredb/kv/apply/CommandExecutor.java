@@ -5,17 +5,25 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.lease.LeaseExecutor;
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.kv.transaction.PreparedPart;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasBatchOutcome;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.ExpiryEntry;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.RegionVariable;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.SortedMap;
+import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,14 +36,20 @@ final class CommandExecutor {
 
     private final StorageBatch batch;
     private final LeaseExecutor leases;
+    private final TransactionTable transactions;
     private final @Nullable List<KvChange> changes;
 
     /**
      * @param changes receives the changes in order; null if they are not needed
      */
-    CommandExecutor(StorageBatch batch, LeaseExecutor leases, @Nullable List<KvChange> changes) {
+    CommandExecutor(
+            StorageBatch batch,
+            LeaseExecutor leases,
+            TransactionTable transactions,
+            @Nullable List<KvChange> changes) {
         this.batch = batch;
         this.leases = leases;
+        this.transactions = transactions;
         this.changes = changes;
     }
 
@@ -43,11 +57,17 @@ final class CommandExecutor {
      * Executes one command of the log entry at {@code index}.
      *
      * @throws IllegalArgumentException if the command is invalid; it then has no effect
+     * @throws BlockedException if a transaction has locked one of its keys
      */
     CommandResult execute(long index, Command command) {
         Bytes endedLease = leases.findEndedLease(command);
         if (endedLease != null) {
             return new CommandResult.LeaseEnded(endedLease);
+        }
+        if (transactions.hasLocks()
+                && !(command instanceof Command.Prepare)
+                && transactions.blocksCommand(Footprint.of(command))) {
+            throw new BlockedException();
         }
         return switch (command) {
             case Command.RawPut(Bytes key, Bytes value) -> {
@@ -66,11 +86,8 @@ final class CommandExecutor {
                 batch.deleteRange(range);
                 yield WRITTEN;
             }
-            case Command.CasPut(Bytes key, Bytes value, ExpiryChange expiry) -> {
-                long version = batch.putVersioned(key, value, expiry);
-                emitPut(index, key, version, value);
-                yield new CommandResult.Swapped(version);
-            }
+            case Command.CasPut(Bytes key, Bytes value, ExpiryChange expiry) ->
+                    new CommandResult.Swapped(put(index, key, value, expiry));
             case Command.CasIncrement(Bytes key, long delta, ExpiryChange expiry) ->
                     increment(index, key, delta, expiry);
             case Command.CompareAndSwap(
@@ -97,19 +114,98 @@ final class CommandExecutor {
                 batch.deleteRangeVersioned(range);
                 yield WRITTEN;
             }
+            case Command.Prepare prepare -> prepare(prepare);
+            case Command.Decide decision -> decide(index, decision);
+            case Command.Finish(UUID id, boolean commit) -> {
+                finish(index, id, commit);
+                yield WRITTEN;
+            }
+            case Command.DeleteCommitRecords(var ids) -> {
+                ids.forEach(transactions::removeCommit);
+                yield WRITTEN;
+            }
             case Command.LeaseCommand lease -> leases.execute(lease);
             case Command.RejectEndedLease(Bytes leaseId) -> new CommandResult.LeaseEnded(leaseId);
         };
     }
 
-    /** Deletes a CAS key if its deadline has passed. */
-    void expireIfDue(long index, Bytes key) {
-        emitExpire(index, key, batch.expireIfDue(key));
+    /** Writes a CAS key and returns its new version. */
+    long put(long index, Bytes key, Bytes value, ExpiryChange expiry) {
+        long version = batch.putVersioned(key, value, expiry);
+        emitPut(index, key, version, value);
+        return version;
     }
 
-    /** Deletes a CAS key if it is attached to the lease. */
+    private CommandResult prepare(Command.Prepare command) {
+        CasBatchOutcome outcome = batch.evaluate(command.batch().steps());
+        if (outcome.applied() || command.reportsVersions()) {
+            Footprint footprint = Footprint.of(command);
+            if (transactions.blocksCommand(footprint) || transactions.part(command.id()) != null) {
+                throw new BlockedException();
+            }
+            transactions.add(new PreparedPart(command, outcome.versions(), footprint));
+        }
+        return command.reportsVersions()
+                ? new CommandResult.Prepared(
+                        outcome.applied(),
+                        command.keys().stream().map(key -> batch.getHeader(key).version()).toList(),
+                        outcome.versions())
+                : new CommandResult.Prepared(outcome.applied(), List.of(), List.of());
+    }
+
+    private CommandResult decide(long index, Command.Decide decision) {
+        // Without the anchor's part, the participants may already have released their locks.
+        boolean needsLocks =
+                decision.commits() || decision.result() instanceof CommandResult.BatchConflict;
+        if (needsLocks && transactions.part(decision.id()) == null) {
+            throw new BlockedException();
+        }
+        if (decision.commits() && !decision.participants().isEmpty()) {
+            transactions.addCommit(decision); // first, so that the transaction is never absent
+        }
+        finish(index, decision.id(), decision.commits());
+        return decision.result();
+    }
+
+    private void finish(long index, UUID id, boolean commit) {
+        PreparedPart part = transactions.part(id);
+        if (part == null) {
+            return;
+        }
+        if (commit) {
+            executeEvaluated(index, part.command().batch().steps(), part.versions());
+        }
+        for (ExpiryEntry deferred : transactions.remove(part)) {
+            switch (deferred.expiry()) {
+                case KeyExpiry.Deadline _ -> expireIfDue(index, deferred.key());
+                case KeyExpiry.Attached(Bytes leaseId) ->
+                        expireIfAttached(index, deferred.key(), leaseId);
+            }
+        }
+    }
+
+    /** Deletes a CAS key if its deadline has passed, or defers that while the key is locked. */
+    void expireIfDue(long index, Bytes key) {
+        if (!isLocked(key)) {
+            emitExpire(index, key, batch.expireIfDue(key));
+        } else if (batch.getHeader(key).expiry() instanceof KeyExpiry.Deadline deadline
+                && deadline.hasPassed(batch.variable(RegionVariable.REGION_TIME))) {
+            transactions.deferExpiry(key, deadline);
+        }
+    }
+
+    /** Deletes a CAS key if it is attached to the lease, or defers that while the key is locked. */
     void expireIfAttached(long index, Bytes key, Bytes leaseId) {
-        emitExpire(index, key, batch.expireIfAttached(key, leaseId));
+        if (!isLocked(key)) {
+            emitExpire(index, key, batch.expireIfAttached(key, leaseId));
+        } else if (batch.getHeader(key).expiry() instanceof KeyExpiry.Attached attached
+                && attached.leaseId().equals(leaseId)) {
+            transactions.deferExpiry(key, attached);
+        }
+    }
+
+    private boolean isLocked(Bytes key) {
+        return transactions.hasLocks() && transactions.blocksCommand(Footprint.writing(key));
     }
 
     private void emitExpire(long index, Bytes key, long version) {
@@ -135,9 +231,7 @@ final class CommandExecutor {
             return new CommandResult.Overflow(parsed.getAsLong());
         }
         Bytes value = Bytes.utf8(Long.toString(sum));
-        long version = batch.putVersioned(key, value, expiry);
-        emitPut(index, key, version, value);
-        return new CommandResult.Incremented(version, sum);
+        return new CommandResult.Incremented(put(index, key, value, expiry), sum);
     }
 
     /** Accepts only the text that {@link Long#toString(long)} produces. */
@@ -157,23 +251,34 @@ final class CommandExecutor {
     }
 
     private CommandResult executeCasBatch(long index, List<CasStep> steps) {
-        CasBatchOutcome outcome = batch.compareAndSwapAll(steps);
+        CasBatchOutcome outcome = batch.evaluate(steps);
         if (!outcome.applied()) {
             return new CommandResult.BatchConflict(outcome.versions());
         }
+        executeEvaluated(index, steps, outcome.versions());
+        return new CommandResult.BatchSwapped(outcome.versions());
+    }
+
+    private void executeEvaluated(long index, List<CasStep> steps, List<Long> versions) {
         for (int i = 0; i < steps.size(); i++) {
-            switch (steps.get(i)) {
+            CasStep step = steps.get(i);
+            switch (step) {
                 case CasStep.Write write ->
-                        emitPut(index, write.key(), outcome.versions().get(i), write.value());
-                case CasStep.Delete(Bytes key, long version) -> {
+                        emitPut(
+                                index,
+                                step.key(),
+                                batch.putEvaluated(write, versions.get(i)),
+                                write.value());
+                case CasStep.Delete _, CasStep.Remove _ -> {
+                    long version = batch.getHeader(step.key()).version();
                     if (version != 0) {
-                        emitDelete(index, key, version);
+                        batch.compareAndDelete(step.key(), version);
+                        emitDelete(index, step.key(), version);
                     }
                 }
                 case CasStep.Check _ -> {}
             }
         }
-        return new CommandResult.BatchSwapped(outcome.versions());
     }
 
     private static CommandResult toResult(CasOutcome outcome) {

@@ -6,6 +6,9 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionStore;
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.kv.transaction.TransactionStore;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
@@ -23,9 +26,9 @@ import org.jspecify.annotations.Nullable;
  * The replicated state machine of one region: applies committed Raft log entries to the storage
  * engine.
  *
- * <p>Commands are evaluated in log order without locks. Of two swaps that expect the same version,
- * exactly one succeeds, and it is the same one on every replica. The state depends only on the log,
- * not on how entries are grouped into calls.
+ * <p>Commands are evaluated in log order. Of two swaps that expect the same version, exactly one
+ * succeeds, and it is the same one on every replica. The state depends only on the log, not on how
+ * entries are grouped into calls.
  *
  * <p>One thread at a time may apply entries. Any thread may query {@link #sessions()}.
  */
@@ -71,6 +74,7 @@ public final class KvStateMachine {
     private final RegionId region;
     private final RegionBounds initialBounds;
     private final SessionStore sessions;
+    private final TransactionStore transactions;
     private final LeaseCounts leaseCounts;
     private final @Nullable ApplyObserver observer;
     private final List<ExpiryObserver> expiryObservers = new CopyOnWriteArrayList<>();
@@ -90,6 +94,7 @@ public final class KvStateMachine {
         this.region = region;
         this.initialBounds = initialBounds;
         this.sessions = new SessionStore(storage, region);
+        this.transactions = new TransactionStore(storage, region);
         this.leaseCounts = new LeaseCounts(storage, region, () -> bounds().range());
         this.observer = observer;
     }
@@ -121,6 +126,14 @@ public final class KvStateMachine {
         expiryObservers.remove(expiryObserver);
     }
 
+    /**
+     * Returns the region's transactions. The first call, also after a snapshot install, reads from
+     * disk.
+     */
+    public TransactionTable transactions() {
+        return transactions.table();
+    }
+
     /** Returns the region's client sessions. */
     public SessionStore sessions() {
         return sessions;
@@ -136,6 +149,7 @@ public final class KvStateMachine {
                 storage.newBatch(region),
                 bounds(),
                 sessions,
+                transactions,
                 leaseCounts,
                 observer,
                 expiryObservers);
@@ -278,6 +292,8 @@ public final class KvStateMachine {
                                 batch.resolve(id, nowMillis);
                     };
             return new ApplyResult.Completed(budget.limit(outcome));
+        } catch (BlockedException _) {
+            return new ApplyResult.Blocked();
         } catch (IllegalArgumentException e) {
             return new ApplyResult.Rejected(String.valueOf(e.getMessage()));
         }

@@ -11,6 +11,7 @@ import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,6 +29,8 @@ public sealed interface Command {
         return switch (this) {
             case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
             case LeaseCommand lease -> lease instanceof GrantLease;
+            case TransactionCommand command ->
+                    command instanceof Prepare prepare && prepare.batch().addsData();
             case RejectEndedLease _,
                     RawDelete _,
                     RawDeleteRange _,
@@ -57,7 +60,9 @@ public sealed interface Command {
             case RenewLeases renew -> renew.leaseIds();
             case RevokeLease revoke -> List.of(revoke.leaseId());
             case ExpireLeases expire -> expire.leaseIds();
-            case RangeCommand _, RejectEndedLease _ -> List.of();
+            case Prepare prepare -> prepare.batch().keys();
+            case RangeCommand _, RejectEndedLease _, Decide _, Finish _, DeleteCommitRecords _ ->
+                    List.of();
         };
     }
 
@@ -244,6 +249,78 @@ public sealed interface Command {
     record RejectEndedLease(Bytes leaseId) implements Command {
         public RejectEndedLease {
             KeyExpiry.Attached.checkLeaseId(leaseId);
+        }
+    }
+
+    /** A step of the two-phase commit. Only stores send these commands. */
+    sealed interface TransactionCommand extends Command {}
+
+    /**
+     * Compares the versions of a transaction's keys in this region, locks the keys and ranges, and
+     * stores the writes as intents. The result is {@link CommandResult.Prepared}.
+     *
+     * @param id identifies one attempt to commit
+     * @param anchor the transaction's lowest key or range start, whose region decides it
+     * @param ranges the ranges that the transaction has scanned
+     * @param reportsVersions whether the result lists the versions. The keys are then locked even
+     *     after a conflict, so that all regions report one point in time.
+     */
+    record Prepare(
+            UUID id, Bytes anchor, CasBatch batch, List<KeyRange> ranges, boolean reportsVersions)
+            implements TransactionCommand {
+        public Prepare {
+            ranges = List.copyOf(ranges);
+        }
+
+        @Override
+        public boolean isWithin(KeyRange region) {
+            return batch.isWithin(region)
+                    && ranges.stream().allMatch(range -> range.intersect(region).equals(range));
+        }
+
+        @Override
+        public Set<Bytes> attachedLeases() {
+            return batch.attachedLeases();
+        }
+
+        @Override
+        public boolean needsStamp() {
+            return batch.needsStamp();
+        }
+    }
+
+    /**
+     * Commits or aborts a transaction in its anchor region. It is logged under the client's request
+     * ID, so at most one attempt of a request is decided.
+     *
+     * @param result the result of this command, and of the client's request
+     * @param participants a key of each other region that has prepared
+     */
+    record Decide(UUID id, CommandResult result, List<Bytes> participants)
+            implements TransactionCommand {
+        public Decide {
+            participants = List.copyOf(participants);
+        }
+
+        public boolean commits() {
+            return result instanceof CommandResult.Committed
+                    || result instanceof CommandResult.BatchSwapped;
+        }
+    }
+
+    /**
+     * Applies or discards a transaction's intents, and releases its locks. Idempotent. The result
+     * is {@link CommandResult.Written}.
+     */
+    record Finish(UUID id, boolean commit) implements TransactionCommand {}
+
+    /**
+     * Deletes the commit records of transactions that all participants have finished. The result is
+     * {@link CommandResult.Written}.
+     */
+    record DeleteCommitRecords(List<UUID> ids) implements TransactionCommand {
+        public DeleteCommitRecords {
+            ids = List.copyOf(ids);
         }
     }
 

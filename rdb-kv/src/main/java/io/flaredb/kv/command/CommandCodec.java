@@ -24,7 +24,8 @@ import java.util.List;
  * compare-and-swap    [u8 4][expiry][u64 expected version][u16 key size][key][value]
  * compare-and-delete  [u8 5][u64 expected version][key]
  * CAS batch           [u8 8][u32 count] count x [u8 step][u64 expected version][u16 key size][key]
- *                       step 1: swap; 2: delete; 3: check; 4: put, which has no expected version
+ *                       step 1: swap; 2: delete; 3: check; 4: put; 5: remove
+ *                       a put or remove has no expected version
  *                       a swap or put is followed by [u32 value size][value][expiry]
  * raw delete range    [u8 13][u16 start size][start][u16 end size][end]
  * CAS delete range    [u8 14][u16 start size][start][u16 end size][end]
@@ -35,7 +36,8 @@ import java.util.List;
  * expiry              [u8 0] keep; [u8 1] clear; [u8 2][u64 TTL ms]; [u8 3][lease ID, 16 bytes]
  * </pre>
  *
- * <p>{@link LeaseCommandCodec} and {@link RaftCommandCodec} use the other tags.
+ * <p>{@link LeaseCommandCodec}, {@link TransactionCommandCodec} and {@link RaftCommandCodec} use
+ * the other tags.
  */
 final class CommandCodec {
     private static final byte RAW_PUT = 1;
@@ -54,6 +56,7 @@ final class CommandCodec {
     private static final byte STEP_DELETE = 2;
     private static final byte STEP_CHECK = 3;
     private static final byte STEP_PUT = 4;
+    private static final byte STEP_REMOVE = 5;
 
     private static final byte EXPIRY_KEEP = 0;
     private static final byte EXPIRY_CLEAR = 1;
@@ -70,6 +73,7 @@ final class CommandCodec {
                 + switch (command) {
                     case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
                     case Command.LeaseCommand lease -> LeaseCommandCodec.sizeOf(lease);
+                    case Command.TransactionCommand step -> TransactionCommandCodec.sizeOf(step);
                     case Command.RawPut(Bytes key, Bytes value) -> keySize(key) + value.size();
                     case Command.RawDelete(Bytes key) -> key.size();
                     case Command.RawPutAll(var entries) -> {
@@ -85,13 +89,7 @@ final class CommandCodec {
                     case Command.CompareAndSwap(Bytes key, _, Bytes value, _) ->
                             Long.BYTES + keySize(key) + value.size();
                     case Command.CompareAndDelete(Bytes key, long _) -> Long.BYTES + key.size();
-                    case Command.CasBatch(var steps) -> {
-                        int size = Integer.BYTES;
-                        for (CasStep step : steps) {
-                            size += stepSize(step);
-                        }
-                        yield size;
-                    }
+                    case Command.CasBatch(var steps) -> stepsSize(steps);
                     case Command.CasDeleteRange(KeyRange range) -> rangeSize(range);
                 };
     }
@@ -99,6 +97,7 @@ final class CommandCodec {
     static ByteBuffer put(ByteBuffer out, Command command) {
         return switch (command) {
             case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
+            case Command.TransactionCommand step -> TransactionCommandCodec.put(out, step);
             case Command.RejectEndedLease(Bytes leaseId) ->
                     out.put(REJECT_ENDED_LEASE).put(leaseId.unsafeArray());
             case Command.RawPut(Bytes key, Bytes value) ->
@@ -120,11 +119,7 @@ final class CommandCodec {
                             .put(value.unsafeArray());
             case Command.CompareAndDelete(Bytes key, long expected) ->
                     out.put(COMPARE_AND_DELETE).putLong(expected).put(key.unsafeArray());
-            case Command.CasBatch(var steps) -> {
-                out.put(CAS_BATCH).putInt(steps.size());
-                steps.forEach(step -> putStep(out, step));
-                yield out;
-            }
+            case Command.CasBatch(var steps) -> putSteps(out.put(CAS_BATCH), steps);
             case Command.CasDeleteRange(KeyRange range) ->
                     putRange(out.put(CAS_DELETE_RANGE), range);
         };
@@ -156,6 +151,11 @@ final class CommandCodec {
                     LeaseCommandCodec.REVOKE,
                     LeaseCommandCodec.EXPIRE ->
                     LeaseCommandCodec.get(tag, in);
+            case TransactionCommandCodec.PREPARE,
+                    TransactionCommandCodec.DECIDE,
+                    TransactionCommandCodec.FINISH,
+                    TransactionCommandCodec.DELETE_COMMIT_RECORDS ->
+                    TransactionCommandCodec.get(tag, in);
             case REJECT_ENDED_LEASE -> new Command.RejectEndedLease(getLeaseId(in));
             case COMPARE_AND_DELETE -> {
                 long expected = in.getLong();
@@ -204,7 +204,7 @@ final class CommandCodec {
         return Short.BYTES + key.size();
     }
 
-    private static int rangeSize(KeyRange range) {
+    static int rangeSize(KeyRange range) {
         return keySize(range.startInclusive()) + keySize(range.endExclusive());
     }
 
@@ -221,7 +221,7 @@ final class CommandCodec {
         out.putInt(value.size()).put(value.unsafeArray());
     }
 
-    private static ByteBuffer putRange(ByteBuffer out, KeyRange range) {
+    static ByteBuffer putRange(ByteBuffer out, KeyRange range) {
         return putKey(putKey(out, range.startInclusive()), range.endExclusive());
     }
 
@@ -229,9 +229,24 @@ final class CommandCodec {
         return switch (step) {
             case CasStep.Swap _ -> STEP_SWAP;
             case CasStep.Put _ -> STEP_PUT;
+            case CasStep.Remove _ -> STEP_REMOVE;
             case CasStep.Delete _ -> STEP_DELETE;
             case CasStep.Check _ -> STEP_CHECK;
         };
+    }
+
+    static int stepsSize(List<CasStep> steps) {
+        int size = Integer.BYTES;
+        for (CasStep step : steps) {
+            size += stepSize(step);
+        }
+        return size;
+    }
+
+    static ByteBuffer putSteps(ByteBuffer out, List<CasStep> steps) {
+        out.putInt(steps.size());
+        steps.forEach(step -> putStep(out, step));
+        return out;
     }
 
     private static int stepSize(CasStep step) {
@@ -262,7 +277,7 @@ final class CommandCodec {
         return getBytes(in, in.remaining());
     }
 
-    private static KeyRange getRange(ByteBuffer in) {
+    static KeyRange getRange(ByteBuffer in) {
         return new KeyRange(getKey(in), getKey(in));
     }
 
@@ -275,12 +290,12 @@ final class CommandCodec {
         return entries;
     }
 
-    private static List<CasStep> getSteps(ByteBuffer in) {
+    static List<CasStep> getSteps(ByteBuffer in) {
         int count = getCount(in);
         List<CasStep> steps = new ArrayList<>();
         for (int i = 0; i < count; i++) {
             byte tag = in.get();
-            long expected = tag == STEP_PUT ? 0 : in.getLong();
+            long expected = tag == STEP_PUT || tag == STEP_REMOVE ? 0 : in.getLong();
             Bytes key = getKey(in);
             steps.add(
                     switch (tag) {
@@ -290,6 +305,7 @@ final class CommandCodec {
                         case STEP_PUT ->
                                 new CasStep.Put(key, getBytes(in, in.getInt()), getExpiry(in));
                         case STEP_DELETE -> new CasStep.Delete(key, expected);
+                        case STEP_REMOVE -> new CasStep.Remove(key);
                         case STEP_CHECK -> new CasStep.Check(key, expected);
                         default -> throw unknownTag("a CAS batch step in the Raft log", tag);
                     });

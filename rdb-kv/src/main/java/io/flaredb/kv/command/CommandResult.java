@@ -110,4 +110,28 @@ public sealed interface CommandResult {
 
     /** The lease belongs to another user. Nothing changed. */
     record LeaseDenied(Bytes leaseId) implements LeaseResult {}
+
+    /** A result that only a {@link Command.TransactionCommand} can have. */
+    sealed interface TransactionResult extends CommandResult {}
+
+    /**
+     * A region's vote. The lists are empty unless the command {@linkplain
+     * Command.Prepare#reportsVersions reports versions}.
+     *
+     * @param matched whether every key had its expected version
+     * @param next the version of each step's key after a commit; {@code current} after a conflict
+     */
+    record Prepared(boolean matched, List<Long> current, List<Long> next)
+            implements TransactionResult {
+        public Prepared {
+            current = List.copyOf(current);
+            next = List.copyOf(next);
+        }
+    }
+
+    /** The transaction has committed at this timestamp of the oracle. */
+    record Committed(long timestamp) implements TransactionResult {}
+
+    /** A key or range has changed since the transaction read it. Nothing changed. */
+    record Aborted() implements TransactionResult {}
 }

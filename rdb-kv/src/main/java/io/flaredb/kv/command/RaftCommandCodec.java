@@ -146,11 +146,11 @@ public final class RaftCommandCodec {
         };
     }
 
-    private static int keysSize(List<Bytes> keys) {
+    static int keysSize(List<Bytes> keys) {
         return Integer.BYTES + keys.stream().mapToInt(CommandCodec::keySize).sum();
     }
 
-    private static ByteBuffer putKeys(ByteBuffer out, List<Bytes> keys) {
+    static ByteBuffer putKeys(ByteBuffer out, List<Bytes> keys) {
         out.putInt(keys.size());
         keys.forEach(key -> CommandCodec.putKey(out, key));
         return out;
@@ -236,8 +236,7 @@ public final class RaftCommandCodec {
         };
     }
 
-    private static <T> List<T> getList(
-            ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
+    static <T> List<T> getList(ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
         int count = in.getInt();
         if (count < 0 || count > maxCount) {
             throw new BufferUnderflowException();

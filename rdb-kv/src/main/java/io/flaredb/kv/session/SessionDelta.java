@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.mutation.Mutation;

@@ -1,5 +1,6 @@
 package io.flaredb.kv.session;
 
+import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;

@@ -1,6 +1,7 @@
 package io.flaredb.kv.session;
 
 import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.ResultCodec;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;

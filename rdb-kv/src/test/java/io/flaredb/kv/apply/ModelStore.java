@@ -29,6 +29,8 @@ final class ModelStore {
     CommandResult apply(Command command) {
         applied++;
         return switch (command) {
+            case Command.TransactionCommand _ ->
+                    throw new AssertionError("not modelled: " + command);
             case Command.LeaseCommand _ ->
                     throw new IllegalArgumentException("the model has no leases");
             case Command.RawPut(var key, var value) -> {
@@ -101,6 +103,7 @@ final class ModelStore {
         List<Long> after = new ArrayList<>();
         for (CasStep step : steps) {
             switch (step) {
+                case CasStep.Remove _ -> throw new AssertionError("not modelled: " + step);
                 case CasStep.Write write ->
                         after.add(write(write.key(), version(write.key()), write.value(), floor));
                 case CasStep.Delete(var key, var expected) -> {

@@ -104,6 +104,7 @@ class VersionRulesTest {
 
         private static Command single(CasStep step) {
             return switch (step) {
+                case CasStep.Remove _ -> throw new AssertionError("not generated: " + step);
                 case CasStep.Swap(var key, var expected, var value, _) ->
                         new Command.CompareAndSwap(key, expected, value);
                 case CasStep.Delete(var key, var expected) ->

@@ -14,6 +14,7 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.UUID;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -81,6 +82,18 @@ class RaftCommandCodecTest {
                                         new CasStep.Swap(
                                                 LEASE, 1, KEY, new ExpiryChange.After(1))))),
                 new RaftCommand.Write(new Command.RejectEndedLease(LEASE)),
+                new RaftCommand.Write(
+                        new Command.Prepare(
+                                new UUID(1, -2),
+                                Bytes.EMPTY,
+                                new Command.CasBatch(List.of(new CasStep.Remove(KEY))),
+                                List.of(KeyRange.ALL),
+                                true)),
+                new RaftCommand.Write(
+                        new Command.Decide(
+                                new UUID(1, 2), new CommandResult.Committed(-3), List.of(KEY))),
+                new RaftCommand.Write(new Command.Finish(new UUID(1, 2), true)),
+                new RaftCommand.Write(new Command.DeleteCommitRecords(List.of(new UUID(1, 2)))),
                 new RaftCommand.Tick(),
                 new RaftCommand.Expire(List.of(KEY, LEASE)),
                 new RaftCommand.ExpireAttached(

@@ -2,6 +2,7 @@ package io.flaredb.kv.session;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.ResultCodec;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;

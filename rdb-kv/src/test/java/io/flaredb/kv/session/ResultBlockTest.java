@@ -10,6 +10,7 @@ import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -262,7 +263,7 @@ class ResultBlockTest extends StateMachineFixture {
             overwrite(key, new byte[Long.BYTES + 3]);
             assertThatThrownBy(() -> machine(engine).sessions().table())
                     .isInstanceOf(DataCorruptionException.class)
-                    .hasMessageContaining("requests is corrupt");
+                    .hasMessageContaining("record is truncated or corrupt");
             before.forEach(entry -> overwrite(entry.key(), entry.value().unsafeArray()));
         }
     }

@@ -9,6 +9,7 @@ import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.ResultCodec;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.mutation.Mutation;
 import java.nio.ByteBuffer;

@@ -6,6 +6,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.transaction.PreparedPart;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -154,6 +156,10 @@ public final class RegionRecoverer {
     private void extendLog(RegionId id, RegionRecovery recovery) {
         RaftLogEditor editor = new RaftLogEditor(engine, id);
         Set<Bytes> doubtful = new LinkedHashSet<>();
+        // An unapplied entry may commit these intents.
+        for (PreparedPart part : new TransactionTable(engine.replicas(), id).parts()) {
+            casKeysWrittenBy(part.command()).forEach(doubtful::add);
+        }
         editor.forEachUnapplied(
                 entry -> casKeysWrittenBy(RaftCommandCodec.decode(entry)).forEach(doubtful::add));
 
@@ -200,7 +206,11 @@ public final class RegionRecoverer {
             case Command.CasWrite write -> Stream.of(write.key());
             case Command.CasBatch(var steps) ->
                     steps.stream().filter(CasStep.Write.class::isInstance).map(CasStep::key);
+            case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
             case Command.CompareAndDelete _,
+                    Command.Decide _,
+                    Command.Finish _,
+                    Command.DeleteCommitRecords _,
                     Command.RejectEndedLease _,
                     Command.LeaseCommand _,
                     Command.CasDeleteRange _,

@@ -19,7 +19,8 @@ sealed interface KeyScope {
         return switch (command) {
             case Command.SingleKey single -> of(single.key());
             case Command.RangeCommand ranged -> new WholeRange(ranged.range());
-            case Command.LeaseCommand _ -> new Routing(new Keys(command.keys()));
+            case Command.LeaseCommand _, Command.TransactionCommand _ ->
+                    new Routing(new Keys(command.keys()));
             case Command.RawPutAll _, Command.CasBatch _, Command.RejectEndedLease _ ->
                     new Keys(command.keys());
         };

@@ -123,7 +123,8 @@ final class KvAuthorizer {
                     case CommandResult.Written _,
                             CommandResult.Swapped _,
                             CommandResult.LeaseEnded _,
-                            CommandResult.LeaseResult _ ->
+                            CommandResult.LeaseResult _,
+                            CommandResult.TransactionResult _ ->
                             false;
                     case CommandResult.Conflict _,
                             CommandResult.BatchSwapped _,

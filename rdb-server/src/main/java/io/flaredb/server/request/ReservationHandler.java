@@ -3,6 +3,7 @@ package io.flaredb.server.request;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.WriteAdmission;
@@ -10,9 +11,7 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
-import io.flaredb.storage.cas.CasStep;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -117,7 +116,7 @@ final class ReservationHandler {
      */
     Command admit(KvOperation.Write<?> write, long owner) {
         if (!reservations.isEmpty()) {
-            for (Bytes key : writtenCasKeys(write.command())) {
+            for (Bytes key : Footprint.of(write.command()).writtenKeys()) {
                 if (reservations.admitWrite(key, owner, write.updateId())) {
                     continue;
                 }
@@ -138,25 +137,5 @@ final class ReservationHandler {
 
     private static Command failingSwap(Bytes key) {
         return new Command.CompareAndSwap(key, LAST_VERSION, Bytes.EMPTY);
-    }
-
-    private static List<Bytes> writtenCasKeys(Command command) {
-        return switch (command) {
-            case Command.CasWrite write -> List.of(write.key());
-            case Command.CompareAndDelete delete -> List.of(delete.key());
-            case Command.CasBatch batch ->
-                    batch.steps().stream()
-                            .filter(step -> !(step instanceof CasStep.Check))
-                            .map(CasStep::key)
-                            .toList();
-            case Command.CasDeleteRange _,
-                    Command.RejectEndedLease _,
-                    Command.LeaseCommand _,
-                    Command.RawPut _,
-                    Command.RawDelete _,
-                    Command.RawPutAll _,
-                    Command.RawDeleteRange _ ->
-                    List.of();
-        };
     }
 }

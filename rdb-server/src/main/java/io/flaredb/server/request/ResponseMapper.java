@@ -144,7 +144,8 @@ final class ResponseMapper {
                     CommandResult.Conflict _,
                     CommandResult.BatchSwapped _,
                     CommandResult.BatchConflict _,
-                    CommandResult.LeaseResult _ ->
+                    CommandResult.LeaseResult _,
+                    CommandResult.TransactionResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
@@ -180,7 +181,8 @@ final class ResponseMapper {
                     CommandResult.Incremented _,
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _,
-                    CommandResult.LeaseResult _ ->
+                    CommandResult.LeaseResult _,
+                    CommandResult.TransactionResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
@@ -200,7 +202,8 @@ final class ResponseMapper {
                     CommandResult.Incremented _,
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _,
-                    CommandResult.LeaseResult _ ->
+                    CommandResult.LeaseResult _,
+                    CommandResult.TransactionResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
@@ -309,7 +312,8 @@ final class ResponseMapper {
                     response.setLeaseGrant(leaseGrant(result));
             case CommandResult.LeaseDenied _ ->
                     response.setNotApplied(NotApplied.getDefaultInstance());
-            case CommandResult.LeasesRenewed _ -> throw reusedRequestId(result);
+            case CommandResult.LeasesRenewed _, CommandResult.TransactionResult _ ->
+                    throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();

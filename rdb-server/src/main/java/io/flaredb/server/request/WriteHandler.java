@@ -6,6 +6,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.raft.group.RaftGroup.Consistency;
@@ -215,6 +216,7 @@ final class WriteHandler {
                     throw RegionErrors.sessionExpired(minSessionStartMillis);
             case ApplyResult.Completed(DedupResult result) -> result;
             case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
+            case ApplyResult.Blocked _ -> throw new BlockedException();
             case ApplyResult.Batch _, ApplyResult.Done _, ApplyResult.WrongRange _ ->
                     throw new IllegalStateException(
                             "unexpected result of a client command: " + applied);

@@ -127,42 +127,58 @@ public final class CasEvaluator {
         return current.version();
     }
 
-    /** Executes all steps if every key has its expected version, and none otherwise. */
-    public CasBatchOutcome compareAndSwapAll(List<CasStep> steps) {
+    /**
+     * Compares the versions of a batch, and returns the outcome that executing it would have.
+     * Changes nothing.
+     */
+    public CasBatchOutcome evaluate(List<CasStep> steps) {
+        return evaluate(steps, headers(steps));
+    }
+
+    /**
+     * Executes a step with the version that {@link #evaluate} has chosen, and returns the key's new
+     * version. The key must not have been written since, except by a recovery that has raised the
+     * version base.
+     */
+    public long putEvaluated(CasStep.Write step, long version) {
+        CasHeader current = header(step.key());
+        boolean isOutdated =
+                Long.compareUnsigned(version, maxUnsigned(versionBase, current.version())) <= 0;
+        long next = isOutdated ? nextVersion(step.key(), current.version()) : version;
+        return write(step.key(), current, next, step.value(), step.expiry());
+    }
+
+    private List<CasHeader> headers(List<CasStep> steps) {
         List<CasHeader> current = new ArrayList<>(steps.size());
         Set<Bytes> keys = new HashSet<>();
-        boolean conflict = false;
+
         for (CasStep step : steps) {
             if (!keys.add(step.key())) {
                 throw new IllegalArgumentException("key " + step.key() + " is in the batch twice");
             }
-            CasHeader header = header(step.key());
-            current.add(header);
-            conflict |=
-                    step instanceof CasStep.Conditional conditional
-                            && header.version() != conditional.expectedVersion();
+            current.add(header(step.key()));
         }
-        if (conflict) {
-            return new CasBatchOutcome(false, current.stream().map(CasHeader::version).toList());
+        return current;
+    }
+
+    private CasBatchOutcome evaluate(List<CasStep> steps, List<CasHeader> current) {
+        for (int i = 0; i < steps.size(); i++) {
+            if (steps.get(i) instanceof CasStep.Conditional step
+                    && current.get(i).version() != step.expectedVersion()) {
+                return new CasBatchOutcome(
+                        false, current.stream().map(CasHeader::version).toList());
+            }
         }
-        // Compute every version before the first change, because nextVersion may throw.
+
         List<Long> next = new ArrayList<>(steps.size());
         for (int i = 0; i < steps.size(); i++) {
             next.add(
                     switch (steps.get(i)) {
                         case CasStep.Write write ->
                                 nextVersion(write.key(), current.get(i).version());
-                        case CasStep.Delete _ -> 0L;
+                        case CasStep.Delete _, CasStep.Remove _ -> 0L;
                         case CasStep.Check check -> check.expectedVersion();
                     });
-        }
-        for (int i = 0; i < steps.size(); i++) {
-            switch (steps.get(i)) {
-                case CasStep.Write step ->
-                        write(step.key(), current.get(i), next.get(i), step.value(), step.expiry());
-                case CasStep.Delete step -> delete(step.key(), current.get(i));
-                case CasStep.Check _ -> {}
-            }
         }
         return new CasBatchOutcome(true, next);
     }

@@ -34,6 +34,9 @@ public sealed interface CasStep {
     /** Deletes the key if it exists. */
     record Delete(Bytes key, long expectedVersion) implements Conditional {}
 
+    /** Deletes the key regardless of its version. */
+    record Remove(Bytes key) implements CasStep {}
+
     /** Only checks the version. */
     record Check(Bytes key, long expectedVersion) implements Conditional {}
 }

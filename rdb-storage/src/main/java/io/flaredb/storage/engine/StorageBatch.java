@@ -239,19 +239,25 @@ public final class StorageBatch implements AutoCloseable {
     }
 
     /**
-     * Executes all steps if every key has its expected version, and none otherwise.
+     * Returns the outcome that executing the steps would have. Changes nothing.
      *
      * @throws IllegalArgumentException if two steps have the same key
      */
-    public CasBatchOutcome compareAndSwapAll(List<CasStep> steps) {
+    public CasBatchOutcome evaluate(List<CasStep> steps) {
         checkOpen();
         for (CasStep step : steps) {
             switch (step) {
                 case CasStep.Write write -> checkEntry(write.key(), write.value());
-                case CasStep.Delete _, CasStep.Check _ -> checkKey(step.key());
+                case CasStep.Delete _, CasStep.Remove _, CasStep.Check _ -> checkKey(step.key());
             }
         }
-        return cas.compareAndSwapAll(steps);
+        return cas.evaluate(steps);
+    }
+
+    /** See {@link CasEvaluator#putEvaluated}. */
+    public long putEvaluated(CasStep.Write step, long version) {
+        checkOpen();
+        return cas.putEvaluated(step, version);
     }
 
     /**

@@ -42,7 +42,14 @@ class RaftLogOpenerTest {
 
         assertThat(columnFamilies(dir))
                 .containsExactlyInAnyOrder(
-                        "default", "cas", "raft_state", "requests", "expiry", "leases", "history");
+                        "default",
+                        "cas",
+                        "raft_state",
+                        "requests",
+                        "expiry",
+                        "leases",
+                        "transactions",
+                        "history");
         assertThat(columnFamilies(dir.resolve("raft")))
                 .containsExactlyInAnyOrder("default", "raft_log", "raft_state");
         assertThat(dir.resolve("raft-log")).doesNotExist();

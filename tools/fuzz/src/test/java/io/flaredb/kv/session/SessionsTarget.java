@@ -7,6 +7,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;

@@ -1,14 +1,14 @@
-package io.flaredb.kv.session;
+package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.DataCorruptionException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Encodes and decodes the results in deduplication records. All numbers are big-endian.
@@ -29,9 +29,12 @@ import java.util.List;
  * 13 leases renewed [u8 13] n x [TTL ms u64]
  * 14 lease denied   [u8 14][lease ID, 16 bytes]
  * 15 part written   [u8 15][start key length u16][start key][end key]
+ * 16 prepared       [u8 16][u64 1 if matched] n x [current version u64] n x [next version u64]
+ * 17 committed      [u8 17][timestamp u64]
+ * 18 aborted        [u8 18]
  * </pre>
  */
-final class ResultCodec {
+public final class ResultCodec {
     private static final byte WRITTEN = 1;
     private static final byte SWAPPED = 2;
     private static final byte CONFLICT = 3;
@@ -47,6 +50,9 @@ final class ResultCodec {
     private static final byte LEASES_RENEWED = 13;
     private static final byte LEASE_DENIED = 14;
     private static final byte PART_WRITTEN = 15;
+    private static final byte PREPARED = 16;
+    private static final byte COMMITTED = 17;
+    private static final byte ABORTED = 18;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -54,15 +60,15 @@ final class ResultCodec {
 
     private ResultCodec() {}
 
-    static byte[] fenced() {
+    public static byte[] fenced() {
         return ENCODED_FENCED;
     }
 
-    static boolean isFenced(byte[] stored) {
+    public static boolean isFenced(byte[] stored) {
         return stored[0] == FENCED;
     }
 
-    static byte[] encode(CommandResult outcome) {
+    public static byte[] encode(CommandResult outcome) {
         return switch (outcome) {
             case CommandResult.Written(KeyRange part) ->
                     part.equals(KeyRange.ALL) ? ENCODED_WRITTEN : ofPart(part);
@@ -82,6 +88,14 @@ final class ResultCodec {
             case CommandResult.LeasesRenewed(List<Long> ttlsMillis) ->
                     of(LEASES_RENEWED, ttlsMillis);
             case CommandResult.LeaseDenied(Bytes leaseId) -> of(LEASE_DENIED, leaseId);
+            case CommandResult.Prepared(boolean matched, var current, var next) ->
+                    of(
+                            PREPARED,
+                            Stream.of(List.of(matched ? 1L : 0L), current, next)
+                                    .flatMap(List::stream)
+                                    .toList());
+            case CommandResult.Committed(long timestamp) -> of(COMMITTED, List.of(timestamp));
+            case CommandResult.Aborted _ -> of(ABORTED, List.of());
         };
     }
 
@@ -122,7 +136,7 @@ final class ResultCodec {
      *
      * @throws DataCorruptionException if the bytes are not a valid result
      */
-    static CommandResult decode(byte[] stored) {
+    public static CommandResult decode(byte[] stored) {
         if (stored.length > 1 + Short.BYTES && stored[0] == PART_WRITTEN) {
             return new CommandResult.Written(part(stored));
         }
@@ -160,6 +174,18 @@ final class ResultCodec {
             }
             case LEASES_RENEWED -> new CommandResult.LeasesRenewed(numbers);
             case LEASE_DENIED -> new CommandResult.LeaseDenied(leaseId(stored));
+            case PREPARED -> {
+                if (numbers.size() % 2 == 0) {
+                    throw corrupt();
+                }
+                int middle = numbers.size() / 2 + 1;
+                yield new CommandResult.Prepared(
+                        numbers.getFirst() != 0,
+                        numbers.subList(1, middle),
+                        numbers.subList(middle, numbers.size()));
+            }
+            case COMMITTED -> new CommandResult.Committed(only(numbers));
+            case ABORTED -> withoutNumbers(new CommandResult.Aborted(), numbers);
             default -> throw corrupt();
         };
     }
@@ -185,8 +211,7 @@ final class ResultCodec {
         return numbers.getFirst();
     }
 
-    static DataCorruptionException corrupt() {
-        return new DataCorruptionException(
-                "a deduplication record in column family requests is corrupt", null);
+    public static DataCorruptionException corrupt() {
+        return new DataCorruptionException("a deduplication record is truncated or corrupt", null);
     }
 }

@@ -1,0 +1,199 @@
+package io.flaredb.kv.apply;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.StateMachineFixture;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
+import java.util.List;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+
+class TransactionCommandsTest extends StateMachineFixture {
+    private static final Bytes A = Bytes.utf8("a");
+    private static final Bytes B = Bytes.utf8("b");
+    private static final UUID FIRST = new UUID(0, 1);
+    private static final UUID SECOND = new UUID(0, 2);
+    private static final ClientRequestId REQUEST = new ClientRequestId(1, 1, 1, 1);
+    private static final ApplyResult BLOCKED = new ApplyResult.Blocked();
+    private static final Command COMMIT =
+            new Command.Decide(FIRST, new CommandResult.Committed(9), List.of(B));
+
+    private ApplyResult log(RaftCommand command) {
+        var entry = new KvStateMachine.CommittedEntry(engine.appliedIndex(REGION) + 1, command);
+        return machine(engine).apply(List.of(entry), new RecordingAdmin()).getFirst();
+    }
+
+    private ApplyResult log(Command command) {
+        return log(new RaftCommand.Write(command));
+    }
+
+    private ApplyResult logOnce(Command command) {
+        return log(new RaftCommand.IdempotentWrite(REQUEST, 1, command));
+    }
+
+    private static Command prepare(UUID id, CasStep... steps) {
+        return new Command.Prepare(id, A, new Command.CasBatch(List.of(steps)), List.of(), true);
+    }
+
+    private static Command lock(UUID id, KeyRange range) {
+        return new Command.Prepare(id, A, new Command.CasBatch(List.of()), List.of(range), false);
+    }
+
+    private static CasStep put(Bytes key) {
+        return new CasStep.Put(key, key, ExpiryChange.KEEP);
+    }
+
+    private TransactionTable table() {
+        return machine(engine).transactions();
+    }
+
+    @Test
+    void intentSurvivesARestartAndCommitsWithItsAnnouncedVersion() {
+        assertThat(apply(prepare(FIRST, put(A))))
+                .isEqualTo(new CommandResult.Prepared(true, List.of(0L), List.of(1L)));
+        swap("b", 0, "raises the floor");
+        apply(new Command.CompareAndDelete(B, 1));
+        reopen();
+        assertThat(engine.getVersioned(A)).isNull();
+        assertThat(log(new Command.CasPut(A, B))).isEqualTo(BLOCKED);
+
+        apply(COMMIT);
+        reopen();
+
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, A, null));
+        assertThat(table().stateOf(FIRST)).isEqualTo(TransactionTable.State.COMMITTED);
+        apply(new Command.DeleteCommitRecords(List.of(FIRST)));
+        reopen();
+        assertThat(table().stateOf(FIRST)).isEqualTo(TransactionTable.State.ABSENT);
+    }
+
+    @Test
+    void blockedWriteLeavesNoDeduplicationRecord() {
+        apply(prepare(FIRST, put(A)));
+        Command swap = new Command.CompareAndSwap(A, 1, B);
+        assertThat(logOnce(swap)).isEqualTo(BLOCKED);
+        apply(COMMIT);
+        assertThat(logOnce(swap))
+                .isEqualTo(
+                        new ApplyResult.Completed(
+                                new DedupResult.Applied(new CommandResult.Swapped(2))));
+    }
+
+    @Test
+    void readLocksAreSharedAndBlockWrites() {
+        apply(prepare(FIRST, new CasStep.Check(A, 0)));
+        apply(prepare(SECOND, new CasStep.Check(A, 0)));
+        apply(new Command.Finish(FIRST, true));
+        assertThat(log(new Command.CasIncrement(A, 1))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasDeleteRange(KeyRange.ALL))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.RawPut(A, A))).isNotEqualTo(BLOCKED);
+    }
+
+    @Test
+    void rangeLockAndWritesInTheRangeExcludeEachOther() {
+        apply(lock(FIRST, new KeyRange(A, B)));
+        assertThat(log(new Command.CasPut(A.next(), A))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasDeleteRange(KeyRange.ALL))).isEqualTo(BLOCKED);
+        apply(prepare(SECOND, put(B)));
+        assertThat(log(lock(new UUID(0, 3), KeyRange.ALL))).isEqualTo(BLOCKED);
+    }
+
+    @Test
+    void abortedTransactionCannotCommit() {
+        apply(prepare(FIRST, put(A)));
+        apply(new Command.Finish(FIRST, false));
+        assertThat(logOnce(COMMIT)).isEqualTo(BLOCKED);
+        assertThat(engine.getVersioned(A)).isNull();
+    }
+
+    @Test
+    void fencedRequestCannotCommit() {
+        apply(prepare(FIRST, put(A)));
+        log(new RaftCommand.ResolveWrite(REQUEST, 1));
+        logOnce(COMMIT);
+        assertThat(table().stateOf(FIRST)).isEqualTo(TransactionTable.State.PENDING);
+    }
+
+    @Test
+    void duplicatePrepareAfterTheCommitLocksNothing() {
+        logOnce(prepare(FIRST, put(A)));
+        apply(new Command.Finish(FIRST, true));
+        assertThat(logOnce(prepare(FIRST, put(A))))
+                .isEqualTo(
+                        new ApplyResult.Completed(
+                                new DedupResult.Duplicate(
+                                        new CommandResult.Prepared(
+                                                true, List.of(0L), List.of(1L)))));
+        assertThat(table().hasLocks()).isFalse();
+    }
+
+    @Test
+    void lockedKeyAcceptsNoNewReadersAndExpiresWithItsLastLock() {
+        apply(new Command.CasPut(A, A, new ExpiryChange.After(10)));
+        apply(prepare(FIRST, new CasStep.Check(A, 1)));
+        apply(lock(SECOND, KeyRange.ALL));
+        log(new RaftCommand.Stamped(100, new RaftCommand.Expire(List.of(A))));
+        reopen();
+        apply(new Command.Finish(FIRST, true));
+        assertThat(engine.getVersioned(A)).isNotNull();
+        assertThat(log(prepare(FIRST, new CasStep.Check(A, 1)))).isEqualTo(BLOCKED);
+
+        apply(new Command.Finish(SECOND, false));
+
+        assertThat(engine.getVersioned(A)).isNull();
+        assertThat(table().blocks(Footprint.writing(A))).isFalse();
+    }
+
+    @Test
+    void commitThatRenewsAKeyCancelsItsDeferredExpiry() {
+        apply(new Command.CasPut(A, A, new ExpiryChange.After(10)));
+        apply(prepare(FIRST, new CasStep.Put(A, B, ExpiryChange.CLEAR)));
+        log(new RaftCommand.Stamped(100, new RaftCommand.Expire(List.of(A))));
+        apply(COMMIT);
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(2, B, null));
+    }
+
+    @Test
+    void intentCommitsAboveAVersionBaseThatARecoveryHasRaised() {
+        apply(prepare(FIRST, put(A)));
+        log(new RaftCommand.RaiseVersionBase(500));
+        apply(COMMIT);
+        assertThat(engine.getHeader(A).version()).isEqualTo(501);
+    }
+
+    @Test
+    void readersSeeALockUntilItsWritesAreInStorage() {
+        apply(prepare(FIRST, put(A)));
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            batch.beginEntry(2).apply(COMMIT);
+            batch.apply(new Command.CasPut(A, B));
+            assertThat(table().blocks(Footprint.reading(List.of(A)))).isTrue();
+            batch.commit();
+        }
+        assertThat(table().blocks(Footprint.reading(List.of(A)))).isFalse();
+    }
+
+    @Test
+    void guardDetectsAnIntentThatCameAndWentDuringARead() {
+        try (var affected = table().guard(Footprint.reading(KeyRange.ALL));
+                var other = table().guard(Footprint.reading(List.of(B)))) {
+            apply(prepare(FIRST, put(A)));
+            apply(COMMIT);
+            other.check();
+            assertThatThrownBy(affected::check).isInstanceOf(BlockedException.class);
+        }
+    }
+}
