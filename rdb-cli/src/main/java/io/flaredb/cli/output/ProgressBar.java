@@ -1,33 +1,109 @@
 package io.flaredb.cli.output;
 
 import java.io.Console;
+import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Locale;
+import java.util.function.LongFunction;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Shows the progress of a long operation. On a terminal it redraws one line; elsewhere it prints a
- * line for each change. Not thread-safe.
+ * Shows the progress of a long operation. On a terminal it redraws one line. Thread-safe.
+ *
+ * <p>The bars of {@link #ofBytes} and {@link #ofKeys} include the average rate and the remaining
+ * time. They can be updated for every item, and are drawn only on a terminal.
  */
 public final class ProgressBar implements AutoCloseable {
+    /** The total of an operation whose size is not known in advance. */
+    public static final long UNKNOWN_TOTAL = -1;
+
     private static final int WIDTH = 30;
+    private static final int WIDTH_WITH_RATE = 20; // leaves the line within 80 columns
+    private static final long REDRAW_NANOS = Duration.ofMillis(100).toNanos();
     private static final String CLEAR_LINE = "\r\u001b[K";
 
     private final PrintStream stream;
     private final String unit;
+    private final @Nullable LongFunction<String> amountFormat; // null for a bar without a rate
     private final boolean redraws;
+    private final LongSupplier nanoClock;
+    private final long startNanos;
+
+    // Guarded by this.
+    private long done;
+    private long total;
+    private long drawnNanos;
     private String shown = "";
     private String shownNote = "";
 
     /**
-     * Creates a bar without printing it.
+     * Creates a bar for a few slow steps. Outside a terminal it prints a line for each change.
      *
      * @param unit follows the numbers, for example "replicas moved"
      */
-    @SuppressWarnings("SystemConsoleNull") // null for a daemon or in a pipe
     public ProgressBar(PrintStream stream, String unit) {
-        Console console = System.console();
+        this(stream, " " + unit, null, isStderrTerminal(), System::nanoTime);
+    }
+
+    ProgressBar(
+            PrintStream stream,
+            String unit,
+            @Nullable LongFunction<String> amountFormat,
+            boolean redraws,
+            LongSupplier nanoClock) {
         this.stream = stream;
         this.unit = unit;
-        this.redraws = console != null && console.isTerminal();
+        this.amountFormat = amountFormat;
+        this.redraws = redraws;
+        this.nanoClock = nanoClock;
+        this.startNanos = nanoClock.getAsLong();
+    }
+
+    /** Creates a bar on stderr that counts bytes. */
+    public static ProgressBar ofBytes(CliEnvironment environment) {
+        return withRate(environment, "", ProgressBar::formatBytes);
+    }
+
+    /** Creates a bar on stderr that counts keys. */
+    public static ProgressBar ofKeys(CliEnvironment environment) {
+        return withRate(environment, " keys", Long::toString);
+    }
+
+    private static ProgressBar withRate(
+            CliEnvironment environment, String unit, LongFunction<String> amountFormat) {
+        return new ProgressBar(
+                environment.err(),
+                unit,
+                amountFormat,
+                environment.ownsProcess() && isStderrTerminal(),
+                System::nanoTime);
+    }
+
+    /** Formats a size, for example as "1.5 MiB". */
+    public static String formatBytes(long bytes) {
+        if (bytes < 1024) {
+            return bytes + " B";
+        }
+        int power = (Long.SIZE - 1 - Long.numberOfLeadingZeros(bytes)) / 10;
+        return String.format(
+                Locale.ROOT,
+                "%.1f %ciB",
+                bytes / Math.pow(1024, power),
+                "KMGTPE".charAt(power - 1));
+    }
+
+    /** Returns whether the bar is drawn on a terminal. */
+    public boolean isOnTerminal() {
+        return redraws;
+    }
+
+    /** Shows the current progress. The total may be {@link #UNKNOWN_TOTAL}. */
+    public void update(long done, long total) {
+        update(done, total, "");
     }
 
     /**
@@ -35,17 +111,39 @@ public final class ProgressBar implements AutoCloseable {
      *
      * @param note printed on a line of its own if it is new and not empty
      */
-    public void update(long done, long total, String note) {
-        int filled = total == 0 ? WIDTH : (int) (done * WIDTH / total);
-        String line =
-                "[%s%s] %d/%d %s"
-                        .formatted(
-                                "#".repeat(filled), "-".repeat(WIDTH - filled), done, total, unit);
-        if (!note.isEmpty() && !note.equals(shownNote)) {
+    public synchronized void update(long done, long total, String note) {
+        this.done = done;
+        this.total = total;
+        boolean isNewNote = !note.isEmpty() && !note.equals(shownNote);
+        if (isNewNote) {
             stream.print(redraws ? CLEAR_LINE : "");
             Diagnostics.print(stream, note);
             shownNote = note;
         }
+        boolean isDue =
+                isNewNote || shown.isEmpty() || nanoClock.getAsLong() - drawnNanos >= REDRAW_NANOS;
+        if (amountFormat == null || (redraws && isDue)) {
+            draw();
+        }
+    }
+
+    /** Draws the last update and ends the bar's line. */
+    @Override
+    public synchronized void close() {
+        if (redraws && !shown.isEmpty()) {
+            draw();
+            stream.print('\n');
+            stream.flush();
+            shown = "";
+        }
+    }
+
+    private void draw() {
+        drawnNanos = nanoClock.getAsLong();
+        String line =
+                amountFormat == null
+                        ? bar(WIDTH) + done + "/" + total + unit
+                        : lineWithRate(amountFormat);
         if (redraws) {
             stream.print(CLEAR_LINE + line);
         } else if (!line.equals(shown)) {
@@ -55,12 +153,49 @@ public final class ProgressBar implements AutoCloseable {
         shown = line;
     }
 
-    /** Ends the bar's line. */
-    @Override
-    public void close() {
-        if (redraws && !shown.isEmpty()) {
-            stream.print('\n');
-            stream.flush();
+    private String lineWithRate(LongFunction<String> format) {
+        String line =
+                total == UNKNOWN_TOTAL
+                        ? format.apply(done) + unit
+                        : bar(WIDTH_WITH_RATE)
+                                + format.apply(done)
+                                + "/"
+                                + format.apply(total)
+                                + unit;
+        long elapsedNanos = drawnNanos - startNanos;
+        if (done == 0 || elapsedNanos < REDRAW_NANOS) {
+            return line;
+        }
+        double perSecond = done * 1e9 / elapsedNanos;
+        line += ", " + format.apply(Math.round(perSecond)) + unit + "/s";
+        if (done >= total) {
+            return line;
+        }
+        Duration left = Duration.ofSeconds((long) Math.ceil((total - done) / perSecond));
+        return line
+                + String.format(
+                        Locale.ROOT,
+                        ", %d:%02d:%02d left",
+                        left.toHours(),
+                        left.toMinutesPart(),
+                        left.toSecondsPart());
+    }
+
+    private String bar(int width) {
+        int filled = done >= total ? width : (int) (done * width / total);
+        return "[" + "#".repeat(filled) + "-".repeat(width - filled) + "] ";
+    }
+
+    /** Asks Linux first, because {@link System#console} describes only stdin and stdout. */
+    @SuppressWarnings("SystemConsoleNull") // null for a daemon or in a pipe
+    private static boolean isStderrTerminal() {
+        try {
+            return Files.readSymbolicLink(Path.of("/proc/self/fd/2"))
+                    .toString()
+                    .matches("/dev/(pts/|tty).*");
+        } catch (IOException notLinux) {
+            Console console = System.console();
+            return console != null && console.isTerminal();
         }
     }
 }
