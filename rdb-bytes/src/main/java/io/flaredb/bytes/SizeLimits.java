@@ -30,6 +30,15 @@ public final class SizeLimits {
     /** The maximum number of operations in a CAS batch. */
     public static final int MAX_CAS_BATCH_OPERATIONS = 1_000;
 
+    /** The maximum number of keys that a transaction gets, puts or deletes. */
+    public static final int MAX_TRANSACTION_KEYS = 10_000;
+
+    /** The maximum number of scans in a transaction. */
+    public static final int MAX_TRANSACTION_SCANS = 1_000;
+
+    /** The maximum number of entries that all scans of a transaction read. */
+    public static final int MAX_TRANSACTION_SCANNED_KEYS = 100_000;
+
     private SizeLimits() {}
 
     /** Returns the error message for an invalid key size, or null if the size is valid. */
@@ -75,5 +84,23 @@ public final class SizeLimits {
                     + MAX_CAS_BATCH_OPERATIONS;
         }
         return batchProblem(operations, sizeBytes);
+    }
+
+    /**
+     * Returns the error message for an oversized transaction, or null if the size is valid.
+     *
+     * @param sizeBytes the size of its keys, its written values and the bounds of its scans
+     */
+    public static @Nullable String transactionProblem(int keys, int scans, long sizeBytes) {
+        String format = "transaction has %s %s; the maximum is %s; use several transactions";
+        if (keys > MAX_TRANSACTION_KEYS) {
+            return format.formatted(keys, "keys", MAX_TRANSACTION_KEYS);
+        }
+        if (scans > MAX_TRANSACTION_SCANS) {
+            return format.formatted(scans, "scans", MAX_TRANSACTION_SCANS);
+        }
+        return sizeBytes > MAX_BATCH_BYTES
+                ? format.formatted(sizeBytes, "bytes", MAX_BATCH_BYTES)
+                : null;
     }
 }

@@ -6,12 +6,19 @@ import io.flaredb.client.internal.factory.DefaultFlareDb;
 import io.flaredb.client.internal.factory.EmbeddedLoader;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
+import io.flaredb.client.transaction.AsyncTransaction;
+import io.flaredb.client.transaction.Committed;
+import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedKv;
 import io.flaredb.client.watch.Watches;
 import java.nio.file.Path;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A handle to a FlareDB cluster, or to a store that is embedded in this process. Both have the same
@@ -96,6 +103,42 @@ public interface FlareDb extends AutoCloseable {
     default <V> TypedKv<V> typed(String prefix, Codec<V> codec) {
         return TypedKv.of(this, prefix, codec);
     }
+
+    /**
+     * Runs a transaction over the CAS keys of any regions, on the calling thread. It is strictly
+     * serializable with other transactions and with plain CAS operations.
+     *
+     * <pre>{@code
+     * db.transaction(tx -> {
+     *     tx.put(to, tx.get(from).orElseThrow().value());
+     *     tx.delete(from);
+     *     return null;
+     * });
+     * }</pre>
+     *
+     * <p>Concurrency control is optimistic (Kung and Robinson, 1981). If anything that the body has
+     * read changes before the commit, the body runs again after a backoff, so it must have no other
+     * side effects. The client's timeout covers all runs.
+     *
+     * <p>A run that will not commit can see inconsistent data. An exception from the body is
+     * therefore thrown only if its reads were consistent. Nothing is written in that case.
+     *
+     * @return the body's result and the commit timestamp. The writes are durable, and happened
+     *     exactly once.
+     * @throws InvalidRequestException if the transaction exceeds a limit of {@link Transaction}
+     * @throws UnavailableException if conflicts or an outage lasted until the timeout; nothing was
+     *     written
+     * @throws OutcomeUnknownException if the commit had no response. It resolves to {@link
+     *     WriteOutcome.Commit} or {@link WriteOutcome.NotApplied}.
+     */
+    <T extends @Nullable Object> Committed<T> transaction(Function<Transaction, T> body);
+
+    /**
+     * Like {@link #transaction}, but does not block. The body starts on the client's executor, and
+     * the commit follows when its stage completes.
+     */
+    <T extends @Nullable Object> CompletableFuture<Committed<T>> transactionAsync(
+            Function<AsyncTransaction, ? extends CompletionStage<T>> body);
 
     /** Returns the interface for watching the changes of CAS keys. */
     Watches watches();

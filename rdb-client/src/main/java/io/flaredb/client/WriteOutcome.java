@@ -46,6 +46,14 @@ public sealed interface WriteOutcome {
      */
     record Increment(IncrementResult result) implements WriteOutcome {}
 
+    /**
+     * The last run of a transaction's body has committed. A run that had a conflict resolves to
+     * {@link NotApplied}.
+     *
+     * @param timestamp the commit timestamp
+     */
+    record Commit(long timestamp) implements WriteOutcome {}
+
     /** The lease was granted. The client does not renew it automatically. */
     record LeaseGranted(LeaseId id) implements WriteOutcome {}
 

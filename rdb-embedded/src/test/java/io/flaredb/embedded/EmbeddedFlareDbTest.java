@@ -10,7 +10,6 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
@@ -164,16 +163,6 @@ class EmbeddedFlareDbTest {
                                                     CasOperation.swap(Bytes.utf8("a"), 0, VALUE),
                                                     CasOperation.swap(Bytes.utf8("b"), 0, VALUE))))
                     .isInstanceOf(CasBatchResult.Swapped.class);
-            assertThatThrownBy(() ->
-                            db.cas()
-                                    .batch(
-                                            List.of(
-                                                    CasOperation.check(Bytes.utf8("a"), 1),
-                                                    CasOperation.delete(Bytes.utf8("i"), 0))))
-                    .isInstanceOf(InvalidRequestException.class)
-                    .hasMessageMatching(
-                            "batch spans regions: key \"a\" is in region \\d+, key"
-                                    + " \"i\" in region \\d+; all keys must be in one region");
         }
     }
 

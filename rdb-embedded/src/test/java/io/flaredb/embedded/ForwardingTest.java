@@ -19,6 +19,7 @@ import io.flaredb.proto.kv.CasIncrementResponse;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CommandError;
+import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -50,6 +51,7 @@ import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
@@ -275,11 +277,31 @@ class ForwardingTest {
     }
 
     @Test
-    void casBatchMustStayInOneRegion() {
-        assertThat(failure(() -> kv().casBatch(casBatch("a", "z")), Status.Code.INVALID_ARGUMENT))
-                .hasMessageContaining("batch spans regions");
-        assertThat(kv().casCount(CountRequest.getDefaultInstance()).getCount()).isZero();
-        assertThat(kv().casBatch(casBatch("p", "z")).getSwapped().getVersionsCount()).isEqualTo(2);
+    void casBatchAcrossRegionsIsAppliedOnce() {
+        var batch = casBatch("z", "a").toBuilder().setRequestId(newId()).build();
+        var first = kv().casBatch(batch);
+        assertThat(first.getSwapped().getVersionsCount()).isEqualTo(2);
+        assertThat(kv().casBatch(batch)).isEqualTo(first);
+        assertThat(kv().casCount(CountRequest.getDefaultInstance()).getCount()).isEqualTo(2);
+    }
+
+    @Test
+    void commitIsAppliedOnceAndCanBeResolved() {
+        var commit =
+                CommitRequest.newBuilder()
+                        .setRequestId(newId())
+                        .addRanges(ScannedRange.getDefaultInstance())
+                        .addAllOperations(casBatch("z", "a").getOperationsList())
+                        .build();
+        var first = kv().commit(commit);
+        assertThat(first.getTimestamp()).isPositive();
+        assertThat(kv().commit(commit)).isEqualTo(first);
+        var resolve =
+                ResolveWriteRequest.newBuilder()
+                        .setRequestId(commit.getRequestId())
+                        .setKey(ByteString.EMPTY)
+                        .setCommit(true);
+        assertThat(kv().resolveWrite(resolve.build()).getCommit()).isEqualTo(first);
     }
 
     @Test

@@ -85,12 +85,20 @@ class LostResponseTest {
     }
 
     @Test
-    void resolvesRangeDeleteAndUnconditionalPutWhoseResponsesAreAllLost() {
+    void resolvesRangeDeletePutAndTransactionWhoseResponsesAreAllLost() {
         proxy.dropAllWriteResponses();
         try (FlareDb db = FlareDb.connect(proxy.address(), FlareDbOptions.defaults())) {
             CompletableFuture<Void> deletion = db.raw().async().deleteRange(KeyRange.ALL);
             CompletableFuture<Long> put = db.cas().async().put(KEY, LARGE_VALUE);
+            Bytes other = Bytes.utf8("other");
+            var transaction =
+                    db.transactionAsync(tx -> {
+                        tx.put(other, LARGE_VALUE);
+                        return tx.scan(new KeyRange(Bytes.EMPTY, KEY));
+                    });
 
+            assertThat(resolve(transaction)).isInstanceOf(WriteOutcome.Commit.class);
+            assertThat(direct.cas().get(other)).contains(new VersionedValue(1, LARGE_VALUE));
             assertThat(resolve(deletion)).isEqualTo(new WriteOutcome.Written());
             assertThat(resolve(put)).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
         }

@@ -207,6 +207,7 @@ class ArchitectureTest {
                         "lease",
                         "metrics",
                         "recipe",
+                        "transaction",
                         "tso",
                         "typed",
                         "watch",

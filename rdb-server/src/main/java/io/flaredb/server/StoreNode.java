@@ -37,6 +37,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.stall.StallProbe;
+import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -83,6 +84,7 @@ public final class StoreNode implements AutoCloseable {
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
     private final LeaseMonitor leases;
+    private final TransactionCoordinator transactions;
     private final KvHandler handler;
     private final HistoryRetention historyRetention;
     private final WatchHandler watches;
@@ -138,11 +140,20 @@ public final class StoreNode implements AutoCloseable {
                         options.environment().clock().wallClock(),
                         options.environment().newMetricGroup(),
                         onFatal);
+        this.transactions =
+                new TransactionCoordinator(
+                        engine,
+                        readPool,
+                        this::regions,
+                        this::cluster,
+                        options.environment().newMetricGroup(),
+                        onFatal);
         this.watches =
                 new WatchHandler(
                         engine,
                         router,
                         readPool,
+                        transactions.lockWaits(),
                         options.watchLimits(),
                         options.environment(),
                         onFatal);
@@ -161,6 +172,7 @@ public final class StoreNode implements AutoCloseable {
                         writeAdmission,
                         options.environment(),
                         leases,
+                        transactions,
                         onFatal);
     }
 
@@ -333,6 +345,7 @@ public final class StoreNode implements AutoCloseable {
     public synchronized void start() {
         banDetector().checkBeforeStart(storedRegions());
         requireRuntime().start();
+        transactions.start();
     }
 
     /**
@@ -555,6 +568,7 @@ public final class StoreNode implements AutoCloseable {
         }
         writeThrottle.close();
         leases.close();
+        transactions.close();
         readPool.drain(STOP_GRACE);
         if (current != null) {
             current.close();

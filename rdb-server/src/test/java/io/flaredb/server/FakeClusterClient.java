@@ -79,4 +79,15 @@ public class FakeClusterClient implements ClusterClient {
 
     @Override
     public void close() {}
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendByKey(
+            KvMethod<Q, R> method, Q request, Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
 }

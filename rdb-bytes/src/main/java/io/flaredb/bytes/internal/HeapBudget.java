@@ -51,6 +51,12 @@ public enum HeapBudget {
     /** Watch responses that clients have not read yet. */
     UNSENT_EVENTS(32, 0, Integer.MAX_VALUE),
 
+    /** The transactions that a store coordinates. */
+    TRANSACTIONS(128, 0, 64),
+
+    /** Requests that wait for the locks of transactions. */
+    LOCK_WAITS(128, 0, 32),
+
     /** The newest changes of watched regions. */
     HISTORY_CACHE(32, 0, 32),
 

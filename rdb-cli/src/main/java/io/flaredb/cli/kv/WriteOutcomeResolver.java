@@ -41,6 +41,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Swap _,
                         WriteOutcome.Batch _,
                         WriteOutcome.LeaseGranted _,
+                        WriteOutcome.Commit _,
                         WriteOutcome.Increment _ ->
                         throw unknown;
             }
@@ -61,6 +62,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.Commit _,
                         WriteOutcome.LeaseGranted _,
                         WriteOutcome.Batch _,
                         WriteOutcome.Increment _ ->
@@ -79,6 +81,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.Commit _,
                         WriteOutcome.LeaseGranted _,
                         WriteOutcome.Swap _,
                         WriteOutcome.Increment _ ->
@@ -97,6 +100,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.Commit _,
                         WriteOutcome.LeaseGranted _,
                         WriteOutcome.Swap _,
                         WriteOutcome.Batch _ ->
@@ -115,6 +119,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.Commit _,
                         WriteOutcome.Swap _,
                         WriteOutcome.Batch _,
                         WriteOutcome.Increment _ ->

@@ -15,6 +15,7 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.internal.text.StrictUtf8;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
+import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
@@ -64,6 +65,11 @@ public final class TypedKv<V> {
         Objects.requireNonNull(codec, "codec");
         return new TypedKv<>(
                 db, db.cas(), new EntryMapper<>(StrictUtf8.encode("prefix", prefix), codec));
+    }
+
+    /** Returns this view within a transaction. One transaction may use several views. */
+    public TypedTransaction<V> in(Transaction tx) {
+        return new TypedTransaction<>(tx, mapper);
     }
 
     /** Reads a key, if it exists. See {@link CasKv#get}. */

@@ -78,14 +78,19 @@ public final class TransactionTable {
         changes = new WriteSet();
     }
 
-    /** Returns false if no key is locked. Cheaper than {@link #blocks}. */
+    /** Returns false if no key is locked. */
     public boolean hasLocks() {
         return hasLocks;
     }
 
     /** Returns whether a lock conflicts with a request. */
-    public synchronized boolean blocks(Footprint request) {
-        return blocksCommand(request) || releasing.conflictsWith(request);
+    public boolean blocks(Footprint request) {
+        if (!hasLocks) {
+            return false;
+        }
+        synchronized (this) {
+            return blocksCommand(request) || releasing.conflictsWith(request);
+        }
     }
 
     /** Like {@link #blocks}, for the apply thread, which sees the writes of its own batch. */
@@ -106,6 +111,13 @@ public final class TransactionTable {
 
     public synchronized List<PreparedPart> parts() {
         return List.copyOf(parts.values());
+    }
+
+    /** Throws {@link BlockedException} if an intent attaches a key to this lease. */
+    public void checkNotAttaching(Bytes leaseId) {
+        if (parts().stream().anyMatch(part -> part.command().attachedLeases().contains(leaseId))) {
+            throw new BlockedException();
+        }
     }
 
     /** Returns the commits that a participant may not have finished yet. */

@@ -207,6 +207,56 @@ public final class KvMethod<Q, R> {
                     CasBatchResponse::hasRegionError,
                     CasBatchResponse::getRegionError);
 
+    public static final KvMethod<CommitRequest, CommitResponse> COMMIT =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getCommitMethod(),
+                    CommitRequest::getContext,
+                    CommitResponse::hasRegionError,
+                    CommitResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.COMMIT,
+                            BatchCommand::getCommit,
+                            BatchCommand.Builder::setCommit,
+                            BatchResponse::getCommit,
+                            BatchResponse.Builder::setCommit));
+
+    public static final KvMethod<TxnPrepareRequest, TxnPrepareResponse> TXN_PREPARE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getTxnPrepareMethod(),
+                    TxnPrepareRequest::getContext,
+                    TxnPrepareResponse::hasRegionError,
+                    TxnPrepareResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.TXN_PREPARE,
+                            BatchCommand::getTxnPrepare,
+                            BatchCommand.Builder::setTxnPrepare,
+                            BatchResponse::getTxnPrepare,
+                            BatchResponse.Builder::setTxnPrepare));
+
+    public static final KvMethod<TxnFinishRequest, TxnFinishResponse> TXN_FINISH =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getTxnFinishMethod(),
+                    TxnFinishRequest::getContext,
+                    TxnFinishResponse::hasRegionError,
+                    TxnFinishResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.TXN_FINISH,
+                            BatchCommand::getTxnFinish,
+                            BatchCommand.Builder::setTxnFinish,
+                            BatchResponse::getTxnFinish,
+                            BatchResponse.Builder::setTxnFinish));
+
+    public static final KvMethod<TxnStatusRequest, TxnStatusResponse> TXN_STATUS =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getTxnStatusMethod(),
+                    TxnStatusRequest::getContext,
+                    TxnStatusResponse::hasRegionError,
+                    TxnStatusResponse::getRegionError);
+
     public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> CAS_DELETE_RANGE =
             define(
                     Kind.WRITE,

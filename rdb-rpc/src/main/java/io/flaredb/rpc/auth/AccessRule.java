@@ -92,6 +92,9 @@ public enum AccessRule {
                 AuthGrpc.getGrantPermissionMethod(),
                 AuthGrpc.getRevokePermissionMethod());
         NODE.appliesTo(
+                FlareKvGrpc.getTxnPrepareMethod(),
+                FlareKvGrpc.getTxnFinishMethod(),
+                FlareKvGrpc.getTxnStatusMethod(),
                 RaftGrpc.getReplicateMethod(),
                 RaftGrpc.getHeartbeatMethod(),
                 RaftGrpc.getFetchRegionMethod(),

@@ -76,6 +76,12 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         this.clock = clock;
         this.lastIndexAtStart = engine.replicas().log(kv.region()).lastIndex();
         resetClockToStoredTime();
+        loadTransactions();
+    }
+
+    /** Otherwise the first request would read them from disk on an event loop. */
+    private void loadTransactions() {
+        var _ = kv.transactions();
     }
 
     private void resetClockToStoredTime() {

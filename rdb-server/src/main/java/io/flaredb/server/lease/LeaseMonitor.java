@@ -194,6 +194,7 @@ public final class LeaseMonitor implements AutoCloseable {
                     if (cleaner == null) {
                         throw RegionErrors.notLeader(region, region.state().leader());
                     }
+                    region.stateMachine().transactions().checkNotAttaching(leaseId);
                     return cleaner.release(leaseId);
                 })
                 .handle((_, failure) -> {

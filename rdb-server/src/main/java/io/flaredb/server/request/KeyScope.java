@@ -3,6 +3,7 @@ package io.flaredb.server.request;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;
@@ -72,6 +73,17 @@ sealed interface KeyScope {
         @Override
         public void checkWithin(RegionPeer region) {
             bounds.checkWithin(region);
+        }
+    }
+
+    /** The keys and ranges of a transaction. Only its anchor must be in the region. */
+    record Anchored(Bytes anchor, List<Access> accesses) implements KeyScope {
+        /** Keys or a range, and the permission that they need. */
+        record Access(KeyAccess permission, KeyScope keys) {}
+
+        @Override
+        public void checkWithin(RegionPeer region) {
+            region.checkContains(anchor);
         }
     }
 }

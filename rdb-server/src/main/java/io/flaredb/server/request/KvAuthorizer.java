@@ -80,6 +80,18 @@ final class KvAuthorizer {
         }
     }
 
+    /** Throws {@link RequestDeniedException} unless the caller is a node that acts for itself. */
+    void requireNode(KvMethod<?, ?> method, CallerIdentity caller) {
+        if (access.isEnabled() && caller.kind() != CallerIdentity.Kind.NODE) {
+            throw deny(
+                    method,
+                    caller,
+                    Status.PERMISSION_DENIED.withDescription(
+                            "%s is not a node; only nodes may call %s"
+                                    .formatted(caller, method.name())));
+        }
+    }
+
     /** Records that a caller has accessed the lease of another user, and returns the denial. */
     RequestDeniedException denyLease(KvMethod<?, ?> method, CallerIdentity caller, Bytes leaseId) {
         return deny(
@@ -142,6 +154,10 @@ final class KvAuthorizer {
             Privileges privileges,
             KeyAccess needed,
             KeyScope scope) {
+        if (scope instanceof KeyScope.Anchored(_, var accesses)) {
+            accesses.forEach(
+                    each -> require(method, caller, privileges, each.permission(), each.keys()));
+        }
         String denied = findDenied(privileges, needed, scope);
         if (denied == null) {
             return;
@@ -172,7 +188,7 @@ final class KvAuthorizer {
                 }
                 yield null;
             }
-            case KeyScope.Routing _ -> null;
+            case KeyScope.Routing _, KeyScope.Anchored _ -> null;
             case KeyScope.WholeRange whole -> findDenied(privileges, needed, whole.range());
             case KeyScope.ScanRange scan -> findDenied(privileges, needed, scan.range());
         };

@@ -12,6 +12,7 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -59,10 +60,19 @@ public final class KvHandler {
             WriteAdmission writeAdmission,
             ServerEnvironment environment,
             LeaseMonitor leases,
+            TransactionCoordinator transactions,
             Consumer<Throwable> onCorruption) {
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
-        this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
-        this.quorumReads = new ReadHandler(router, readPool, Consistency.READ_INDEX, onCorruption);
+        this.reads =
+                new ReadHandler(
+                        router, readPool, readConsistency, transactions.lockWaits(), onCorruption);
+        this.quorumReads =
+                new ReadHandler(
+                        router,
+                        readPool,
+                        Consistency.READ_INDEX,
+                        transactions.lockWaits(),
+                        onCorruption);
         this.reservations =
                 new ReservationHandler(
                         new KeyReservations(environment.clock(), environment.meterRegistry()),
@@ -75,10 +85,12 @@ public final class KvHandler {
                         writeAdmission,
                         reservations,
                         leases,
+                        transactions.lockWaits(),
                         readConsistency,
                         environment.clock());
         this.authorizer = new KvAuthorizer(environment.accessControl());
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
+        new TransactionOperations(transactions, authorizer).addTo(operations);
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),
@@ -150,6 +162,9 @@ public final class KvHandler {
                             target, reserve, owners.of(inFlight.context().caller()), inFlight);
             case KvOperation.Write<R> write ->
                     writes.write(target, write, owners.of(inFlight.context().caller()), inFlight);
+            case KvOperation.Transact<R> transact ->
+                    writes.transact(
+                            target, transact, owners.of(inFlight.context().caller()), inFlight);
             case KvOperation.Release<R> release -> writes.release(target, release, inFlight);
             case KvOperation.Resolve<R> resolve ->
                     writes.resolve(
@@ -189,11 +204,11 @@ public final class KvHandler {
     }
 
     /**
-     * Stores delete the keys of a lease that {@code LeaseGet} does not find, so that read must not
-     * depend on clocks.
+     * Stores delete the keys of a lease that {@code LeaseGet} does not find, and abort a
+     * transaction that {@code TxnStatus} does not find, so these reads must not depend on clocks.
      */
     private ReadHandler readsFor(KvMethod<?, ?> method) {
-        return method == KvMethod.LEASE_GET ? quorumReads : reads;
+        return method == KvMethod.LEASE_GET || method == KvMethod.TXN_STATUS ? quorumReads : reads;
     }
 
     private <Q, R> void forward(KvMethod<Q, R> method, Q request, InFlightRequest<R> inFlight) {

@@ -4,10 +4,13 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.transaction.RegionWriter;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -29,13 +32,23 @@ sealed interface KvOperation<R> {
      * @param fromMemory tries the read without blocking and returns null on a miss. Null if the
      *     operation always needs a read thread.
      * @param read performs the read, given the region's replica. It may block.
+     * @param footprint the CAS keys whose intents the read must wait for
      */
     record Read<R>(
             KeyScope scope,
             int retainedBytes,
             @Nullable Function<RegionPeer, @Nullable R> fromMemory,
-            Function<RegionPeer, R> read)
+            Function<RegionPeer, R> read,
+            Footprint footprint)
             implements KvOperation<R> {
+        Read(
+                KeyScope scope,
+                int retainedBytes,
+                @Nullable Function<RegionPeer, @Nullable R> fromMemory,
+                Function<RegionPeer, R> read) {
+            this(scope, retainedBytes, fromMemory, read, Footprint.NONE);
+        }
+
         @Override
         public KeyAccess permission() {
             return KeyAccess.READ;
@@ -76,6 +89,18 @@ sealed interface KvOperation<R> {
         @Override
         public KeyScope scope() {
             return read.scope();
+        }
+    }
+
+    /**
+     * Runs a transaction or one of its steps on the region's leader, with any number of proposals.
+     */
+    record Transact<R>(
+            KeyScope.Anchored scope, RequestId id, Function<RegionWriter, CompletableFuture<R>> run)
+            implements KvOperation<R> {
+        @Override
+        public KeyAccess permission() {
+            return KeyAccess.READ_WRITE;
         }
     }
 

@@ -5,10 +5,9 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
-import io.flaredb.proto.kv.CasBatchRequest;
-import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
@@ -47,7 +46,6 @@ import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
-import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
@@ -93,7 +91,11 @@ final class KvOperations {
                 request -> deleteRange(request, Command.RawDeleteRange::new));
         register(
                 KvMethod.RAW_COUNT,
-                request -> count(request, range -> engine.count(range, COUNT_PAGE_KEYS)));
+                request ->
+                        count(
+                                request,
+                                range -> engine.count(range, COUNT_PAGE_KEYS),
+                                _ -> Footprint.NONE));
         register(KvMethod.COMPARE_AND_SWAP, this::compareAndSwap);
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
         register(KvMethod.CAS_PUT, this::casPut);
@@ -101,13 +103,17 @@ final class KvOperations {
         register(KvMethod.CAS_GET, this::casGet);
         register(KvMethod.CAS_SCAN, this::casScan);
         register(KvMethod.CAS_BATCH_GET, this::casBatchGet);
-        register(KvMethod.CAS_BATCH, this::casBatch);
+
         register(
                 KvMethod.CAS_DELETE_RANGE,
                 request -> deleteRange(request, Command.CasDeleteRange::new));
         register(
                 KvMethod.CAS_COUNT,
-                request -> count(request, range -> engine.countVersioned(range, COUNT_PAGE_KEYS)));
+                request ->
+                        count(
+                                request,
+                                range -> engine.countVersioned(range, COUNT_PAGE_KEYS),
+                                Footprint::reading));
         register(KvMethod.RESOLVE_WRITE, KvOperations::resolveWrite);
     }
 
@@ -273,7 +279,8 @@ final class KvOperations {
                                     ? null
                                     : ResponseMapper.casGet(value, region.clock());
                         },
-                        region -> ResponseMapper.casGet(engine.getVersioned(key), region.clock()));
+                        region -> ResponseMapper.casGet(engine.getVersioned(key), region.clock()),
+                        Footprint.reading(List.of(key)));
         if (!request.hasReservation()) {
             return read;
         }
@@ -302,7 +309,8 @@ final class KvOperations {
                                                 maxResponseBytes,
                                                 reverse,
                                                 keysOnly)),
-                                region.clock()));
+                                region.clock()),
+                Footprint.reading(range));
     }
 
     private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {
@@ -313,16 +321,8 @@ final class KvOperations {
                 null,
                 region ->
                         ResponseMapper.casBatchGet(
-                                engine.getAllVersioned(keys, maxResponseBytes), region.clock()));
-    }
-
-    private KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
-        List<CasStep> operations = KvRequestValidator.casOperations(request.getOperationsList());
-        return new Write<>(
-                KeyAccess.READ_WRITE,
-                new Command.CasBatch(operations),
-                request.getRequestId(),
-                (result, _) -> ResponseMapper.casBatch(result));
+                                engine.getAllVersioned(keys, maxResponseBytes), region.clock()),
+                Footprint.reading(keys));
     }
 
     private static KvOperation<DeleteRangeResponse> deleteRange(
@@ -337,19 +337,29 @@ final class KvOperations {
     }
 
     private static KvOperation<CountResponse> count(
-            CountRequest request, Function<KeyRange, CountPage> counter) {
+            CountRequest request,
+            Function<KeyRange, CountPage> counter,
+            Function<KeyRange, Footprint> footprint) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         return new Read<>(
                 new KeyScope.ScanRange(range, false),
                 request.getSerializedSize(),
                 null,
-                region -> ResponseMapper.count(counter.apply(range.intersect(region.range()))));
+                region -> ResponseMapper.count(counter.apply(range.intersect(region.range()))),
+                footprint.apply(range));
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {
         if (!request.hasRequestId()) {
             throw new IllegalArgumentException(
                     "request ID is missing; set it to the ID of the write to resolve");
+        }
+        if (request.getCommit()) {
+            return new Resolve<>(
+                    new KeyScope.Routing(
+                            KeyScope.of(KvRequestValidator.bound("the", request.getKey()))),
+                    request.getRequestId(),
+                    ResponseMapper::resolveCommit);
         }
         if (request.getLease()) {
             return new Resolve<>(

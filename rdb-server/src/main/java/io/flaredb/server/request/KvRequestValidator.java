@@ -7,12 +7,15 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.Reservation;
+import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.admission.KeyReservations;
+import io.flaredb.server.transaction.CommitPlan;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
@@ -67,6 +70,38 @@ final class KvRequestValidator {
     }
 
     static List<CasStep> casOperations(List<CasOperation> operations) {
+        rejectIfPresent(SizeLimits.casBatchProblem(operations.size(), sizeOf(operations)));
+        return steps(operations);
+    }
+
+    static CommitPlan transaction(CommitRequest request) {
+        long sizeBytes = sizeOf(request.getOperationsList());
+        List<KeyRange> ranges = new ArrayList<>();
+        for (ScannedRange scanned : request.getRangesList()) {
+            KeyRange range = range(scanned.getStartKey(), scanned.getEndKey());
+            if (range.isEmpty()) {
+                throw new IllegalArgumentException(
+                        "the range from %s to %s is empty; start_key must be below end_key"
+                                .formatted(range.startInclusive(), range.endExclusive()));
+            }
+            sizeBytes += range.startInclusive().size() + range.endExclusive().size();
+            ranges.add(range);
+        }
+        if (ranges.isEmpty() && request.getOperationsCount() == 0) {
+            throw new IllegalArgumentException(
+                    "transaction is empty; it must have an operation or a range");
+        }
+        rejectIfPresent(
+                SizeLimits.transactionProblem(
+                        request.getOperationsCount(), ranges.size(), sizeBytes));
+        return new CommitPlan(
+                steps(request.getOperationsList()),
+                ranges,
+                request.getScanDigest(),
+                /* isBatch= */ false);
+    }
+
+    private static long sizeOf(List<CasOperation> operations) {
         long sizeBytes = 0;
         for (var operation : operations) {
             sizeBytes +=
@@ -74,7 +109,10 @@ final class KvRequestValidator {
                             + operation.getSwap().size()
                             + operation.getPut().size();
         }
-        rejectIfPresent(SizeLimits.casBatchProblem(operations.size(), sizeBytes));
+        return sizeBytes;
+    }
+
+    private static List<CasStep> steps(List<CasOperation> operations) {
         List<CasStep> validated = new ArrayList<>(operations.size());
         Set<Bytes> keys = new HashSet<>();
         for (var operation : operations) {
@@ -84,7 +122,8 @@ final class KvRequestValidator {
             }
             long expected = operation.getExpectedVersion();
             ExpiryChange expiry = expiry(operation.hasExpiry(), operation.getExpiry());
-            if (operation.hasExpiry() && (operation.hasDelete() || operation.hasCheck())) {
+            if (operation.hasExpiry()
+                    && (operation.hasDelete() || operation.hasRemove() || operation.hasCheck())) {
                 throw new IllegalArgumentException(
                         "the delete or check of key %s has an expiry; set it only on a swap or put"
                                 .formatted(key));
@@ -94,11 +133,17 @@ final class KvRequestValidator {
                         "the put of key %s expects version %s; use a swap to compare versions"
                                 .formatted(key, Long.toUnsignedString(expected)));
             }
+            if (operation.hasRemove() && expected != 0) {
+                throw new IllegalArgumentException(
+                        "the remove of key %s expects version %s; use a delete to compare versions"
+                                .formatted(key, Long.toUnsignedString(expected)));
+            }
             validated.add(
                     switch (operation.getChangeCase()) {
                         case SWAP ->
                                 new CasStep.Swap(key, expected, value(operation.getSwap()), expiry);
                         case DELETE -> new CasStep.Delete(key, expected);
+                        case REMOVE -> new CasStep.Remove(key);
                         case CHECK -> new CasStep.Check(key, expected);
                         case PUT -> new CasStep.Put(key, value(operation.getPut()), expiry);
                         case CHANGE_NOT_SET ->
@@ -148,7 +193,7 @@ final class KvRequestValidator {
         return new KeyRange(bound("start", start), bound("end", end));
     }
 
-    private static Bytes bound(String name, ByteString bound) {
+    static Bytes bound(String name, ByteString bound) {
         if (bound.size() > SizeLimits.MAX_BOUND_BYTES) {
             throw new IllegalArgumentException(
                     "%s key is %d bytes; the maximum is %d"

@@ -10,6 +10,7 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGetResponse;
@@ -196,8 +197,8 @@ final class LeaseOperations {
                         ResponseMapper.leaseKeys(
                                 monitor.keys(
                                         leaseId,
-                                        privileges.readableParts(
-                                                range.intersect(region.range())))));
+                                        privileges.readableParts(range.intersect(region.range())))),
+                Footprint.reading(range));
     }
 
     /** Needs no permission, because it only hastens a deletion that is certain. */

@@ -1,5 +1,8 @@
 package io.flaredb.server.request;
 
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
@@ -8,6 +11,7 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvOperation.Read;
+import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.DataCorruptionException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -30,7 +34,36 @@ final class ReadHandler {
 
     /** A read, and the state of the replica that must not change until the read has finished. */
     private record CheckedRead<R>(
-            Read<R> read, RegionPeer region, long snapshotInstalls, long epochVersion) {
+            Read<R> read,
+            RegionPeer region,
+            long snapshotInstalls,
+            long epochVersion,
+            Footprint footprint) {
+        TransactionTable transactions() {
+            return region.stateMachine().transactions();
+        }
+
+        /**
+         * A get needs only the intents that precede it. A read of several keys must meet none while
+         * it runs.
+         */
+        boolean needsGuard() {
+            return footprint != Footprint.NONE && read.fromMemory() == null;
+        }
+
+        /** Reads from storage, or throws {@link BlockedException}. */
+        R run() {
+            if (!needsGuard()) {
+                return run(read.read());
+            }
+            try (var guard = transactions().guard(footprint)) {
+                guard.check();
+                R response = run(read.read());
+                guard.check();
+                return response;
+            }
+        }
+
         <T extends @Nullable Object> T run(Function<RegionPeer, T> source) {
             T response = source.apply(region);
             region.checkDataUnchanged(snapshotInstalls, epochVersion);
@@ -41,15 +74,18 @@ final class ReadHandler {
     private final RegionRouter router;
     private final ReadPool pool;
     private final Consistency consistency;
+    private final LockWaitQueue lockWaits;
     private final Consumer<Throwable> onCorruption;
 
     ReadHandler(
             RegionRouter router,
             ReadPool pool,
             Consistency consistency,
+            LockWaitQueue lockWaits,
             Consumer<Throwable> onCorruption) {
         this.router = router;
         this.pool = pool;
+        this.lockWaits = lockWaits;
         this.consistency = consistency;
         this.onCorruption = onCorruption;
     }
@@ -74,12 +110,12 @@ final class ReadHandler {
             return;
         }
         if (readIndex.state() == Future.State.SUCCESS) {
-            dispatch(checked, request, mayBlock);
+            awaitIntents(checked, request, mayBlock);
             return;
         }
         readIndex.whenComplete((_, failure) -> {
             if (failure == null) {
-                dispatch(checked, request, false); // this may be a Raft thread
+                awaitIntents(checked, request, false); // this may be a Raft thread
             } else {
                 request.fail(failure);
             }
@@ -96,6 +132,47 @@ final class ReadHandler {
         }
         pool.reserve(retainedBytes);
         return readIndex.whenComplete((_, _) -> pool.release(retainedBytes));
+    }
+
+    /** An intent may belong to a transaction that has already committed in another region. */
+    private <R> void awaitIntents(
+            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
+        if (checked.footprint() == Footprint.NONE
+                || checked.needsGuard()
+                || !checked.transactions().blocks(checked.footprint())) {
+            dispatch(checked, request, mayBlock);
+            return;
+        }
+        lockWaits
+                .awaitIntents(
+                        checked.transactions(), checked.footprint(), checked.read().retainedBytes())
+                .whenComplete((_, failure) -> {
+                    if (failure == null) {
+                        dispatch(checked, request, false);
+                    } else {
+                        request.fail(failure);
+                    }
+                });
+    }
+
+    /** Repeats a read of several keys that has met an intent, ahead of new transactions. */
+    private <R> void retryAfterIntents(CheckedRead<R> checked, InFlightRequest<R> request) {
+        lockWaits
+                .read(
+                        checked.transactions(),
+                        checked.footprint(),
+                        checked.read().retainedBytes(),
+                        () ->
+                                CompletableFuture.supplyAsync(
+                                        () -> {
+                                            respond(checked, request);
+                                            return true;
+                                        },
+                                        pool::submit))
+                .exceptionally(failure -> {
+                    request.fail(failure);
+                    return false;
+                });
     }
 
     private <R> void dispatch(
@@ -140,6 +217,15 @@ final class ReadHandler {
     }
 
     private <R> void run(CheckedRead<R> checked, InFlightRequest<R> request) {
+        try {
+            respond(checked, request);
+        } catch (BlockedException _) {
+            retryAfterIntents(checked, request);
+        }
+    }
+
+    /** Completes the request, or throws {@link BlockedException}. */
+    private <R> void respond(CheckedRead<R> checked, InFlightRequest<R> request) {
         if (request.context().isCancelled()) {
             request.fail(CANCELLED);
             return;
@@ -154,7 +240,9 @@ final class ReadHandler {
         }
         R response;
         try {
-            response = checked.run(checked.read().read());
+            response = checked.run();
+        } catch (BlockedException e) {
+            throw e;
         } catch (RuntimeException | Error e) {
             fail(request, e);
             return;
@@ -185,6 +273,11 @@ final class ReadHandler {
                     epochVersion); // a scan resumes at the end of the client's route
         }
         read.scope().checkWithin(region);
-        return new CheckedRead<>(read, region, region.snapshotInstallCount(), epochVersion);
+        return new CheckedRead<>(
+                read,
+                region,
+                region.snapshotInstallCount(),
+                epochVersion,
+                target.getStaleRead() ? Footprint.NONE : read.footprint());
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.raft.RaftOutcomeUnknownException;
@@ -15,6 +16,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.WriteFailedException;
+import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -76,6 +78,8 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
     public static @Nullable RegionError regionErrorOf(Throwable exception) {
         return switch (unwrap(exception)) {
             case RegionException e -> e.error();
+            case BlockedException e ->
+                    RegionErrors.serverIsBusy(Duration.ZERO, messageOf(e)).error();
             case NotWritableException e -> RegionErrors.storeNotWritable(messageOf(e)).error();
             default -> null;
         };

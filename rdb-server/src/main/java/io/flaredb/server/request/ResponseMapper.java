@@ -13,6 +13,7 @@ import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementResponse;
 import io.flaredb.proto.kv.CasPutResponse;
 import io.flaredb.proto.kv.CasScanResponse;
+import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.Conflict;
 import io.flaredb.proto.kv.CountResponse;
@@ -210,6 +211,29 @@ final class ResponseMapper {
         return response.build();
     }
 
+    static CommitResponse commit(CommandResult result) {
+        var response = CommitResponse.newBuilder();
+        if (result instanceof CommandResult.Committed(long timestamp)) {
+            response.setTimestamp(timestamp);
+        } else if (result instanceof CommandResult.Aborted) {
+            response.setConflict(NotApplied.getDefaultInstance());
+        } else if (result instanceof CommandResult.LeaseEnded) {
+            response.setLeaseEnded(LEASE_ENDED);
+        } else {
+            throw reusedRequestId(result);
+        }
+        return response.build();
+    }
+
+    /**
+     * Rejects the result of any other write, because the caller's key permissions were not checked.
+     */
+    static ResolveWriteResponse resolveCommit(DedupResult resolution) {
+        return resolution instanceof DedupResult.Fenced
+                ? resolveWrite(resolution)
+                : ResolveWriteResponse.newBuilder().setCommit(commit(resultOf(resolution))).build();
+    }
+
     static LeaseGrantResponse leaseGrant(CommandResult result) {
         if (result instanceof CommandResult.LeaseGranted(Bytes leaseId)) {
             return LeaseGrantResponse.newBuilder().setLeaseId(wrap(leaseId)).build();
@@ -312,7 +336,9 @@ final class ResponseMapper {
                     response.setLeaseGrant(leaseGrant(result));
             case CommandResult.LeaseDenied _ ->
                     response.setNotApplied(NotApplied.getDefaultInstance());
-            case CommandResult.LeasesRenewed _, CommandResult.TransactionResult _ ->
+            case CommandResult.Committed _, CommandResult.Aborted _ ->
+                    response.setCommit(commit(result));
+            case CommandResult.LeasesRenewed _, CommandResult.Prepared _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.BlockedException;
@@ -16,6 +17,8 @@ import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.transaction.LockWaitQueue;
+import io.flaredb.server.transaction.RegionWriter;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -35,6 +38,7 @@ final class WriteHandler {
     private final WriteAdmission admission;
     private final ReservationHandler reservations;
     private final LeaseMonitor leases;
+    private final LockWaitQueue lockWaits;
     private final Consistency readConsistency;
 
     WriteHandler(
@@ -42,9 +46,11 @@ final class WriteHandler {
             WriteAdmission admission,
             ReservationHandler reservations,
             LeaseMonitor leases,
+            LockWaitQueue lockWaits,
             Consistency readConsistency,
             TimeSource clock) {
         this.leases = leases;
+        this.lockWaits = lockWaits;
         this.readConsistency = readConsistency;
         this.reservations = reservations;
         this.clock = clock;
@@ -61,31 +67,91 @@ final class WriteHandler {
                 target,
                 write.scope(),
                 request,
-                region -> {
-                    Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), region);
-                    if (otherLeases.isEmpty()) {
-                        return propose(
+                region -> submit(region, target, write, owner, request));
+    }
+
+    <R> void transact(
+            RegionContext target,
+            KvOperation.Transact<R> transact,
+            long owner,
+            InFlightRequest<R> request) {
+        execute(
+                target,
+                transact.scope(),
+                request,
+                region ->
+                        transact.run().apply(writerFor(region, target, transact, owner, request)));
+    }
+
+    private RegionWriter writerFor(
+            RegionPeer region,
+            RegionContext target,
+            KvOperation.Transact<?> transact,
+            long owner,
+            InFlightRequest<?> request) {
+        return new RegionWriter() {
+            @Override
+            public RegionPeer region() {
+                return region;
+            }
+
+            @Override
+            public CompletableFuture<CommandResult> write(Command command) {
+                return writeAs(NO_ID, command);
+            }
+
+            @Override
+            public CompletableFuture<CommandResult> writeOnce(Command command) {
+                return writeAs(transact.id(), command);
+            }
+
+            private CompletableFuture<CommandResult> writeAs(RequestId id, Command command) {
+                var write =
+                        new KvOperation.Write<CommandResult>(
+                                transact.permission(),
+                                transact.scope(),
+                                command,
+                                id,
+                                0,
+                                (result, _) -> result);
+                return submit(region, target, write, owner, request);
+            }
+        };
+    }
+
+    private <R> CompletableFuture<R> submit(
+            RegionPeer region,
+            RegionContext target,
+            KvOperation.Write<R> write,
+            long owner,
+            InFlightRequest<?> request) {
+        return lockWaits.write(
+                region.stateMachine().transactions(),
+                write.command(),
+                () -> checkLeasesAndPropose(region, target, write, owner, request));
+    }
+
+    private <R> CompletableFuture<R> checkLeasesAndPropose(
+            RegionPeer region,
+            RegionContext target,
+            KvOperation.Write<R> write,
+            long owner,
+            InFlightRequest<?> request) {
+        Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), region);
+        if (otherLeases.isEmpty()) {
+            return propose(region, target, write, reservations.admit(write, owner), owner, request);
+        }
+        return leases.attach(
+                write.command(),
+                otherLeases,
+                rejection ->
+                        propose(
                                 region,
                                 target,
                                 write,
-                                reservations.admit(write, owner),
+                                rejection == null ? reservations.admit(write, owner) : rejection,
                                 owner,
-                                request);
-                    }
-                    return leases.attach(
-                            write.command(),
-                            otherLeases,
-                            rejection ->
-                                    propose(
-                                            region,
-                                            target,
-                                            write,
-                                            rejection == null
-                                                    ? reservations.admit(write, owner)
-                                                    : rejection,
-                                            owner,
-                                            request));
-                });
+                                request));
     }
 
     /** Returns the attached leases that the region's state machine cannot check itself. */
@@ -105,7 +171,7 @@ final class WriteHandler {
             KvOperation.Write<R> write,
             Command command,
             long owner,
-            InFlightRequest<R> request) {
+            InFlightRequest<?> request) {
         KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
         return propose(
                 region,
@@ -171,7 +237,7 @@ final class WriteHandler {
             RegionContext target,
             RaftCommand.ClientCommand command,
             Function<DedupResult, R> toResponse,
-            InFlightRequest<R> request) {
+            InFlightRequest<?> request) {
         return admission.propose(
                 region,
                 command,

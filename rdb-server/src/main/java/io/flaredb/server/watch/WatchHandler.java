@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.raft.group.RaftGroup.Consistency;
@@ -17,6 +18,7 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.server.watch.WatchDispatcher.Subscription;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.Map;
@@ -40,6 +42,7 @@ public final class WatchHandler implements AutoCloseable {
             };
 
     private final RegionRouter router;
+    private final LockWaitQueue lockWaits;
     private final WatchAdmission admission;
     private final WatchDispatcher dispatcher;
     private final MetricGroup metrics;
@@ -58,10 +61,12 @@ public final class WatchHandler implements AutoCloseable {
             StorageEngine engine,
             RegionRouter router,
             ReadPool readPool,
+            LockWaitQueue lockWaits,
             WatchLimits limits,
             ServerEnvironment environment,
             Consumer<Throwable> onCorruption) {
         this.router = router;
+        this.lockWaits = lockWaits;
         this.admission = new WatchAdmission(environment.accessControl(), limits);
         this.metrics = environment.newMetricGroup();
         this.dispatcher =
@@ -126,6 +131,14 @@ public final class WatchHandler implements AutoCloseable {
                 CompletableFuture.completedFuture(peer)
                         .thenCompose(this::markWatched)
                         .thenCompose(_ -> peer.readIndex(Consistency.READ_INDEX));
+        if (subscription.position() == null) { // a new watch starts after every acknowledged commit
+            readable =
+                    readable.thenCompose(_ ->
+                            lockWaits.awaitIntents(
+                                    peer.stateMachine().transactions(),
+                                    Footprint.reading(subscription.range()),
+                                    0));
+        }
         return dispatcher.open(subscription, tenure, readable, sink);
     }
 

@@ -13,6 +13,7 @@ import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
@@ -176,6 +177,7 @@ class RequestPathTest {
         for (KvMethod<?, ?> method : KvMethod.values()) {
             // LeaseAccessTest covers the lease methods, which need no key permission.
             if (!method.name().startsWith("Lease")
+                    && !method.name().startsWith("Txn")
                     && (transport != Transport.STREAM || method.batching() != null)) {
                 assertExecutedAndAuthorized(transport, method);
             }
@@ -230,6 +232,34 @@ class RequestPathTest {
         assertThat(isAllowed(Transport.UNARY, KvMethod.RESOLVE_WRITE, resolve)).isFalse();
     }
 
+    @ParameterizedTest
+    @EnumSource
+    void onlyNodesMaySendTheStepsOfATransaction(Transport transport) {
+        grantOnly(ByteString.EMPTY, Permission.PERMISSION_ADMIN);
+        assertThat(
+                        isAllowed(
+                                transport,
+                                KvMethod.TXN_PREPARE,
+                                requestThatAccessesSecret(KvMethod.TXN_PREPARE)))
+                .isFalse();
+        assertThat(
+                        isAllowed(
+                                transport,
+                                KvMethod.TXN_FINISH,
+                                requestThatAccessesSecret(KvMethod.TXN_FINISH)))
+                .isFalse();
+    }
+
+    @Test
+    void transactionNeedsOnlyReadPermissionForWhatItReads() {
+        var commit = CommitRequest.newBuilder().setContext(store.context());
+        commit.addOperationsBuilder().setKey(KEY).setExpectedVersion(7).getCheckBuilder();
+        grantOnly(KEY, Permission.PERMISSION_READ);
+        assertThat(isAllowed(Transport.STREAM, KvMethod.COMMIT, commit.build())).isTrue();
+        commit.addRangesBuilder().setStartKey(KEY);
+        assertThat(isAllowed(Transport.STREAM, KvMethod.COMMIT, commit.build())).isFalse();
+    }
+
     @Test
     void reservationNeedsWritePermission() {
         var get = requestThatAccessesSecret(KvMethod.CAS_GET).toBuilder();
@@ -268,6 +298,7 @@ class RequestPathTest {
                         case "key" -> SECRET;
                         case "keys" -> keys;
                         case "start_key" -> KEY;
+                        case "ranges" -> List.of();
                         case "limit" -> 10;
                         case "entries" ->
                                 keys.stream()
@@ -278,6 +309,7 @@ class RequestPathTest {
                                         .map(key ->
                                                 CasOperation.newBuilder()
                                                         .setKey(key)
+                                                        .setExpectedVersion(99)
                                                         .setSwap(key)
                                                         .build())
                                         .toList();

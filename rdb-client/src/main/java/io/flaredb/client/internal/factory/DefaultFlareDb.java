@@ -12,8 +12,10 @@ import io.flaredb.client.internal.administration.ClusterAdmin;
 import io.flaredb.client.internal.blocking.BlockingCasClient;
 import io.flaredb.client.internal.blocking.BlockingLeaseClient;
 import io.flaredb.client.internal.blocking.BlockingRawClient;
+import io.flaredb.client.internal.blocking.BlockingTransaction;
 import io.flaredb.client.internal.blocking.BlockingTsoClient;
 import io.flaredb.client.internal.blocking.BlockingWatchClient;
+import io.flaredb.client.internal.commit.TransactionRunner;
 import io.flaredb.client.internal.concurrent.CallbackPool;
 import io.flaredb.client.internal.coordination.RecipeClient;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
@@ -33,13 +35,19 @@ import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
+import io.flaredb.client.transaction.AsyncTransaction;
+import io.flaredb.client.transaction.Committed;
+import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.watch.Watches;
 import io.flaredb.net.connect.GrpcRuntime;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
 public final class DefaultFlareDb implements FlareDb {
@@ -66,6 +74,9 @@ public final class DefaultFlareDb implements FlareDb {
     private final OperationRunner.Lifecycle lifecycle;
     private final RawKv raw;
     private final CasKv cas;
+    private final TransactionRunner transactions;
+    private final TransactionRunner asyncTransactions;
+    private final Executor executor;
     private final WatchManager watchManager;
     private final Watches watches;
     private final LeaseRenewer renewer;
@@ -112,7 +123,7 @@ public final class DefaultFlareDb implements FlareDb {
         this.lifecycle = new OperationRunner.Lifecycle(options);
         OperationRunner direct = OperationRunner.direct(options, lifecycle);
         OperationRunner dispatching = OperationRunner.dispatching(options, lifecycle);
-        Executor executor = options.executor();
+        this.executor = options.executor();
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
         KvSender kv = backend.kv();
         KvSender coordinationKv = backend.coordinationKv();
@@ -143,6 +154,21 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
                         executor,
                         staleCas);
+        this.transactions =
+                new TransactionRunner(
+                        backend,
+                        new AsyncCasClient(
+                                kv.forBlockingCallers(), kv, direct, retry, updates, executor),
+                        direct,
+                        retry,
+                        Runnable::run);
+        this.asyncTransactions =
+                new TransactionRunner(
+                        backend,
+                        new AsyncCasClient(kv, kv, direct, retry, updates, executor),
+                        dispatching,
+                        retry,
+                        executor);
         this.watchManager = WatchManager.forBlockingListeners(backend, timer, options.metrics());
         this.watches =
                 new BlockingWatchClient(
@@ -205,6 +231,17 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public CasKv cas() {
         return cas;
+    }
+
+    @Override
+    public <T extends @Nullable Object> Committed<T> transaction(Function<Transaction, T> body) {
+        return BlockingTransaction.run(transactions, body, executor);
+    }
+
+    @Override
+    public <T extends @Nullable Object> CompletableFuture<Committed<T>> transactionAsync(
+            Function<AsyncTransaction, ? extends CompletionStage<T>> body) {
+        return asyncTransactions.run(body, executor);
     }
 
     @Override

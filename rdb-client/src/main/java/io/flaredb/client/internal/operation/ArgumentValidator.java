@@ -17,18 +17,18 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** Validates arguments before a request is sent, with the same error messages as the store. */
-final class ArgumentValidator {
+public final class ArgumentValidator {
     private ArgumentValidator() {}
 
-    static void checkKey(Bytes key) {
+    public static void checkKey(Bytes key) {
         rejectIfInvalid(SizeLimits.keyProblem(key.size()));
     }
 
-    static void checkValue(Bytes value) {
+    public static void checkValue(Bytes value) {
         rejectIfInvalid(SizeLimits.valueProblem(value.size()));
     }
 
-    static void checkExpiry(Expiry expiry) {
+    public static void checkExpiry(Expiry expiry) {
         Objects.requireNonNull(expiry, "expiry");
         if (expiry instanceof Expiry.After after) {
             rejectIfInvalid(ExpiryLimits.keyTtlProblem(ExpiryMapper.toMillis(after.ttl())));
@@ -89,7 +89,7 @@ final class ArgumentValidator {
         }
     }
 
-    private static void rejectIfInvalid(@Nullable String problem) {
+    public static void rejectIfInvalid(@Nullable String problem) {
         if (problem != null) {
             throw new InvalidRequestException(problem);
         }

@@ -194,7 +194,8 @@ public final class AsyncCasClient implements AsyncCasKv {
                 });
     }
 
-    private CompletableFuture<Optional<VersionedValue>> read(Bytes key, Deadline deadline) {
+    /** Reads a valid key as part of another operation. */
+    public CompletableFuture<Optional<VersionedValue>> read(Bytes key, Deadline deadline) {
         return kv.read(
                 KvMethod.CAS_GET,
                 key,
@@ -331,7 +332,8 @@ public final class AsyncCasClient implements AsyncCasKv {
         return runner.start("cas_scan", deadline -> scanAll(range, options, deadline));
     }
 
-    private CompletableFuture<List<VersionedEntry>> scanAll(
+    /** Scans as part of another operation. */
+    public CompletableFuture<List<VersionedEntry>> scanAll(
             KeyRange range, ScanOptions options, Deadline deadline) {
         return ScanPager.all(pageReader(options), range, options.limit(), deadline);
     }
@@ -378,20 +380,23 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
-        return runner.start(
-                "cas_batch_get",
-                deadline ->
-                        new BatchReader<>(
-                                        kv,
-                                        KvMethod.CAS_BATCH_GET,
-                                        (context, part) ->
-                                                CasBatchGetRequest.newBuilder()
-                                                        .setContext(context)
-                                                        .addAllKeys(part)
-                                                        .build(),
-                                        AsyncCasClient::toChunk,
-                                        deadline)
-                                .read(keys));
+        return runner.start("cas_batch_get", deadline -> readAll(keys, deadline));
+    }
+
+    /** Reads keys as part of another operation. */
+    public CompletableFuture<Map<Bytes, VersionedValue>> readAll(
+            Collection<Bytes> keys, Deadline deadline) {
+        return new BatchReader<>(
+                        kv,
+                        KvMethod.CAS_BATCH_GET,
+                        (context, part) ->
+                                CasBatchGetRequest.newBuilder()
+                                        .setContext(context)
+                                        .addAllKeys(part)
+                                        .build(),
+                        AsyncCasClient::toChunk,
+                        deadline)
+                .read(keys);
     }
 
     private static BatchReader.Chunk<VersionedValue> toChunk(CasBatchGetResponse response) {

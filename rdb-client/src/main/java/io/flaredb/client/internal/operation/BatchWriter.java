@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.operation;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
@@ -16,8 +15,8 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Executes a validated batch write. A raw batch is split by region. A CAS batch must be atomic, and
- * is therefore rejected if it spans regions.
+ * Executes a validated batch write. A raw batch is split by region. A CAS batch goes to the region
+ * of its lowest key, whose leader coordinates the others.
  */
 public final class BatchWriter {
     private final KvSender kv;
@@ -66,44 +65,18 @@ public final class BatchWriter {
      */
     public CompletableFuture<CasBatchResponse> swapAll(
             List<Bytes> keys, List<CasOperation> operations) {
-        CompletableFuture<CasBatchResponse> write =
-                kv.write(
-                        new KvWrite<>(
-                                KvMethod.CAS_BATCH,
-                                keys,
-                                (region, id) -> {
-                                    CrossRegionException.check(region, keys);
-                                    return CasBatchRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .addAllOperations(operations)
-                                            .build();
-                                },
-                                response -> response,
-                                response -> KvMessageMapper.toOutcome(keys, response)),
-                        deadline);
-        return CrossRegionException.recover(
-                write, crossRegion -> reject(keys, operations, crossRegion));
-    }
-
-    /** Rejects a batch that spans regions, or retries it if the cached boundaries were outdated. */
-    private CompletableFuture<CasBatchResponse> reject(
-            List<Bytes> keys, List<CasOperation> operations, CrossRegionException crossRegion) {
-        return kv.locate(crossRegion.outsideKey(), deadline)
-                .thenCompose(other -> {
-                    if (other.regionId() == crossRegion.regionId()) {
-                        return swapAll(keys, operations);
-                    }
-                    throw new InvalidRequestException(
-                            "batch spans regions: key "
-                                    + keys.get(0)
-                                    + " is in region "
-                                    + Long.toUnsignedString(crossRegion.regionId())
-                                    + ", key "
-                                    + crossRegion.outsideKey()
-                                    + " in region "
-                                    + Long.toUnsignedString(other.regionId())
-                                    + "; all keys must be in one region");
-                });
+        return kv.write(
+                new KvWrite<>(
+                        KvMethod.CAS_BATCH,
+                        keys,
+                        (region, id) ->
+                                CasBatchRequest.newBuilder()
+                                        .setContext(region.context())
+                                        .setRequestId(id)
+                                        .addAllOperations(operations)
+                                        .build(),
+                        response -> response,
+                        response -> KvMessageMapper.toOutcome(keys, response)),
+                deadline);
     }
 }

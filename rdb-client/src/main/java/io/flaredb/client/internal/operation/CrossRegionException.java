@@ -16,17 +16,12 @@ import org.jspecify.annotations.Nullable;
 final class CrossRegionException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    private final long regionId;
-    private final transient Bytes outsideKey;
-
     private CrossRegionException(long regionId, Bytes outsideKey) {
         super(
                 "key " + outsideKey + " is not in region " + Long.toUnsignedString(regionId),
                 null,
                 false,
                 false);
-        this.regionId = regionId;
-        this.outsideKey = outsideKey;
     }
 
     /** Throws unless the region contains all keys. */
@@ -55,13 +50,5 @@ final class CrossRegionException extends RuntimeException {
                     ? recovery.apply(crossRegion)
                     : CompletableFuture.failedFuture(cause);
         });
-    }
-
-    long regionId() {
-        return regionId;
-    }
-
-    Bytes outsideKey() {
-        return outsideKey;
     }
 }

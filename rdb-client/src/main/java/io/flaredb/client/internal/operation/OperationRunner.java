@@ -106,7 +106,7 @@ public final class OperationRunner {
      *
      * @param name the operation's name in the metrics
      */
-    <T extends @Nullable Object> CompletableFuture<T> start(
+    public <T extends @Nullable Object> CompletableFuture<T> start(
             String name, Function<Deadline, CompletableFuture<T>> operation) {
         return start(name, operation, value -> value);
     }

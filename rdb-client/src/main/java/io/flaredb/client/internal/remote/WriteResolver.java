@@ -25,7 +25,9 @@ final class WriteResolver
                 RetryLoop.ResultMapper<ResolveWriteResponse, WriteOutcome> {
     private final RegionRequestSender leaderSender;
     private final List<Bytes> keys;
+    private final Bytes key;
     private final boolean leaseWrite;
+    private final boolean commit;
     private final RequestTicket ticket;
     private final Deadline deadline;
     private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
@@ -45,6 +47,8 @@ final class WriteResolver
         this.keys = write.keys();
         this.leaseWrite =
                 write.method() == KvMethod.LEASE_GRANT || write.method() == KvMethod.LEASE_REVOKE;
+        this.key = write.routingKey();
+        this.commit = write.method() == KvMethod.COMMIT;
         this.ticket = ticket;
         this.deadline = deadline;
     }
@@ -61,7 +65,7 @@ final class WriteResolver
             return CompletableFuture.completedFuture(cached);
         }
         return leaderSender.sendByKey(
-                keys.get(0),
+                key,
                 StoreMethod.of(KvMethod.RESOLVE_WRITE),
                 this::request,
                 (region, response) -> response,
@@ -74,10 +78,10 @@ final class WriteResolver
                 ResolveWriteRequest.newBuilder()
                         .setContext(region.context())
                         .setRequestId(ticket.id())
-                        .setLease(leaseWrite);
-        Bytes key = keys.get(0);
-        if (SizeLimits.keyProblem(key.size())
-                == null) { // a range may start at an invalid key, such as the empty one
+                        .setLease(leaseWrite)
+                        .setCommit(commit);
+        // A deleted range may start at an invalid key, such as the empty one.
+        if (commit || SizeLimits.keyProblem(key.size()) == null) {
             request.setKey(KvMessageMapper.toProto(key));
         }
         return request.build();

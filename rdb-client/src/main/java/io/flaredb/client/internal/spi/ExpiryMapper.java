@@ -79,7 +79,7 @@ public final class ExpiryMapper {
     }
 
     /** Returns the failure of a write that attaches a key to an ended lease. */
-    static LeaseEndedException cannotAttach() {
+    public static LeaseEndedException cannotAttach() {
         return new LeaseEndedException(
                 "nothing was written because the lease has ended or never existed; grant a new lease");
     }

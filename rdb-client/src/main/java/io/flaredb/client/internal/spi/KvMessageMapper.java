@@ -22,14 +22,18 @@ import io.flaredb.proto.kv.CasDelete;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementResponse;
 import io.flaredb.proto.kv.CasPutResponse;
+import io.flaredb.proto.kv.CommitRequest;
+import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.Incremented;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.proto.meta.Region;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** Converts between the types of the API and the protobuf messages of the key-value service. */
 public final class KvMessageMapper {
@@ -210,6 +214,7 @@ public final class KvMessageMapper {
                     response.getSwap().hasLeaseEnded()
                             ? new WriteOutcome.NotApplied()
                             : new WriteOutcome.Swap(toResult(response.getSwap()));
+            case COMMIT -> toOutcome(response.getCommit());
             case BATCH -> toOutcome(keys, response.getBatch());
             case INCREMENT -> toOutcome(response.getIncrement());
             case LEASE_GRANT -> ExpiryMapper.toOutcome(response.getLeaseGrant());
@@ -224,12 +229,31 @@ public final class KvMessageMapper {
                 : new WriteOutcome.Batch(toResult(keys, response));
     }
 
+    public static WriteOutcome toOutcome(CommitResponse response) {
+        return switch (response.getResultCase()) {
+            case TIMESTAMP -> new WriteOutcome.Commit(response.getTimestamp());
+            case CONFLICT, LEASE_ENDED -> new WriteOutcome.NotApplied();
+            case RESULT_NOT_SET -> throw missingResult();
+        };
+    }
+
     private static WriteOutcome toOutcome(CasIncrementResponse response) {
         return switch (response.getResultCase()) {
             case INCREMENTED -> new WriteOutcome.Increment(toResult(response.getIncremented()));
             case NOT_AN_INTEGER, OVERFLOW, LEASE_ENDED -> new WriteOutcome.NotApplied();
             case RESULT_NOT_SET -> throw missingResult();
         };
+    }
+
+    /** Returns the lowest key or range start of a transaction, which selects its region. */
+    public static Bytes anchorOf(CommitRequest request) {
+        return toBytes(
+                Stream.concat(
+                                request.getOperationsList().stream()
+                                        .map(operation -> operation.getKey()),
+                                request.getRangesList().stream().map(ScannedRange::getStartKey))
+                        .min(ByteString.unsignedLexicographicalComparator())
+                        .orElseThrow());
     }
 
     private static CorruptionException missingResult() {

@@ -5,6 +5,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
+import java.util.Collections;
 import java.util.List;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -13,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Describes a write to one region for {@link KvSender#write}.
  *
- * @param keys the keys of the write in request order, or the start key of a range. The first key
+ * @param keys the keys of the write in request order, or the start key of a range. The lowest key
  *     selects the region.
  * @param request builds the request of one attempt. Only the region context and the request ID may
  *     differ between attempts. It may throw to abandon the write.
@@ -36,6 +37,6 @@ public record KvWrite<Q, R, T extends @Nullable Object>(
 
     /** Returns the key that selects the region. */
     public Bytes routingKey() {
-        return keys.get(0);
+        return keys.size() == 1 ? keys.get(0) : Collections.min(keys);
     }
 }

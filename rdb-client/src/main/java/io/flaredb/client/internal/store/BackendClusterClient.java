@@ -10,6 +10,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
@@ -77,6 +78,23 @@ public final class BackendClusterClient implements ClusterClient {
             }
             return new ForwardedRequest(sender, deadline, limit).start(method, request);
         });
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendByKey(
+            KvMethod<Q, R> method, Q request, Deadline deadline) {
+        return detached(() ->
+                ForwardedRequest.sendByKey(
+                        senderFor(method, request, RegionContext.getDefaultInstance()),
+                        method,
+                        request,
+                        RequestFields.key(request),
+                        deadline));
+    }
+
+    @Override
+    public CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline) {
+        return detached(() -> backend.kv().locate(key, deadline).thenApply(RegionRef::range));
     }
 
     private <Q> KvSender senderFor(KvMethod<Q, ?> method, Q request, RegionContext user) {

@@ -74,6 +74,12 @@ public interface ClusterClient extends AutoCloseable {
             PageLimit limit,
             Deadline deadline);
 
+    /** Sends a request as the store, to the region that contains its {@code key} field. */
+    <Q, R> CompletableFuture<R> sendByKey(KvMethod<Q, R> method, Q request, Deadline deadline);
+
+    /** Returns the range of a key's region. It may come from a cache and be outdated. */
+    CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline);
+
     /**
      * Reads leases linearizably. An unavailable region delays only its own leases.
      *

@@ -30,6 +30,7 @@ import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CasScanResponse;
+import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.DeleteRangeRequest;
@@ -123,29 +124,32 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
         } else if (request instanceof ResolveWriteRequest resolve) {
             return resolve(resolve);
         }
-        return method.kind() == KvMethod.Kind.WRITE
-                ? writeKey(method, request)
-                : readKey(method, request);
+        Bytes key =
+                request instanceof CommitRequest commit
+                        ? KvMessageMapper.anchorOf(commit)
+                        : RequestFields.key(request);
+        return sendByKey(kv, method, request, key, deadline);
     }
 
     private ForwardedLeaseRequest leases() {
         return new ForwardedLeaseRequest(new LeaseRequests(kv, deadline), allowance);
     }
 
-    private <Q, R> CompletableFuture<R> readKey(KvMethod<Q, R> method, Q request) {
-        return kv.read(
-                method,
-                RequestFields.key(request),
-                region -> RequestFields.withContext(request, region.context()),
-                (unused, response) -> response,
-                deadline);
-    }
-
-    private <Q, R> CompletableFuture<R> writeKey(KvMethod<Q, R> method, Q request) {
+    /** Sends a whole request to the region that contains a key. */
+    static <Q, R> CompletableFuture<R> sendByKey(
+            KvSender kv, KvMethod<Q, R> method, Q request, Bytes key, Deadline deadline) {
+        if (method.kind() != KvMethod.Kind.WRITE) {
+            return kv.read(
+                    method,
+                    key,
+                    region -> RequestFields.withContext(request, region.context()),
+                    (unused, response) -> response,
+                    deadline);
+        }
         return kv.write(
                 new KvWrite<>(
                         method,
-                        List.of(RequestFields.key(request)),
+                        List.of(key),
                         (region, id) ->
                                 RequestFields.withRequestId(
                                         RequestFields.withContext(request, region.context()), id),

@@ -11,7 +11,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CorruptionException;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -259,19 +258,14 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void rejectsCasBatchAcrossRegions() {
-        List<CasOperation> batch =
-                List.of(
-                        CasOperation.swap(key("a"), 0, key("1")),
-                        CasOperation.swap(key("b"), 0, key("2")),
-                        CasOperation.check(key("q"), 0));
-
-        assertThatThrownBy(() -> db.cas().batch(batch))
-                .isInstanceOf(InvalidRequestException.class)
-                .hasMessage(
-                        "batch spans regions: key \"a\" is in region 1, key \"q\" in"
-                                + " region 3; all keys must be in one region");
-        assertThat(store.calls() + other.calls()).isZero();
+    void sendsCasBatchAcrossRegionsToTheRegionOfItsLowestKey() {
+        db.cas()
+                .batch(
+                        List.of(
+                                CasOperation.check(key("i"), 0),
+                                CasOperation.swap(key("a"), 0, key("1"))));
+        assertThat(store.calls()).isOne();
+        assertThat(other.calls()).isZero();
     }
 
     @Test

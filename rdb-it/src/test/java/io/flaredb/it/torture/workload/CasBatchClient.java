@@ -163,6 +163,7 @@ final class CasBatchClient {
             case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
             case WriteOutcome.Swap swap -> throw unexpected(swap);
             case WriteOutcome.Increment increment -> throw unexpected(increment);
+            case WriteOutcome.Commit commit -> throw unexpected(commit);
             case WriteOutcome.LeaseGranted granted -> throw unexpected(granted);
         };
     }

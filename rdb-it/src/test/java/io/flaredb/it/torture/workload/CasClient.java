@@ -150,6 +150,7 @@ final class CasClient {
             case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
             case WriteOutcome.Batch batch -> throw unexpected(batch);
             case WriteOutcome.Increment increment -> throw unexpected(increment);
+            case WriteOutcome.Commit commit -> throw unexpected(commit);
             case WriteOutcome.LeaseGranted granted -> throw unexpected(granted);
         };
     }

@@ -186,6 +186,7 @@ final class OperationExecutor {
             case WriteOutcome.NotApplied _ -> new Result.NoEffect<>();
             case WriteOutcome.PartiallyWritten _,
                     WriteOutcome.PartiallyDeleted _,
+                    WriteOutcome.Commit _,
                     WriteOutcome.Swap _,
                     WriteOutcome.Batch _,
                     WriteOutcome.LeaseGranted _,

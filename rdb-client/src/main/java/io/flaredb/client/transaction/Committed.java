@@ -1,0 +1,12 @@
+package io.flaredb.client.transaction;
+
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The result of a transaction whose writes are durable.
+ *
+ * @param value the value that the last run of the body returned
+ * @param timestamp the commit timestamp, from the timestamp oracle. Transactions take effect in the
+ *     order of their timestamps.
+ */
+public record Committed<T extends @Nullable Object>(T value, long timestamp) {}

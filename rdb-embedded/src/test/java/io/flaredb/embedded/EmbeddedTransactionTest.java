@@ -1,0 +1,13 @@
+package io.flaredb.embedded;
+
+import io.flaredb.client.FlareDb;
+import java.nio.file.Path;
+
+/** Runs the transaction contract against an embedded store. */
+class EmbeddedTransactionTest extends TransactionContract {
+    @Override
+    FlareDb open(LocalCluster cluster, Path dataDir) {
+        cluster.close();
+        return FlareDb.openEmbedded(dataDir, FlareDbContract.OPTIONS);
+    }
+}

@@ -1,0 +1,198 @@
+package io.flaredb.server.transaction;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.server.region.RegionErrors;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One attempt to commit a transaction, on the leader of its anchor region.
+ *
+ * <p>The regions are prepared in key order, so transactions can wait for each other without
+ * deadlock. The anchor is the first: a participant that finds no trace of a transaction there knows
+ * that it has aborted.
+ *
+ * <p>The steps run sequentially, so the fields need no lock.
+ */
+final class CommitAttempt {
+    private final UUID id;
+    private final CommitPlan plan;
+    private final Bytes anchor;
+    private final RegionWriter writer;
+    private final Preparer preparer;
+    private final ParticipantClient cluster;
+
+    /**
+     * The instance that holds the anchor's part. One that is loaded during the replica's removal
+     * would be empty.
+     */
+    private final TransactionTable table;
+
+    private final Queue<KeyRange> unprepared = new ArrayDeque<>();
+    private final List<Bytes> participants = new ArrayList<>();
+    private final Map<Bytes, Long> currentVersions = new HashMap<>();
+    private final Map<Bytes, Long> nextVersions = new HashMap<>();
+    private long scanDigest;
+    private boolean matched = true;
+    private Command.@Nullable Decide decision;
+
+    CommitAttempt(
+            UUID id,
+            CommitPlan plan,
+            RegionWriter writer,
+            Preparer preparer,
+            ParticipantClient cluster) {
+        this.id = id;
+        this.plan = plan;
+        this.anchor = plan.anchor();
+        this.writer = writer;
+        this.preparer = preparer;
+        this.cluster = cluster;
+        this.table = writer.region().stateMachine().transactions();
+    }
+
+    /** Runs the first phase and logs the decision. Must be followed by {@link #finish}. */
+    CompletableFuture<CommandResult> decide() {
+        KeyRange local = writer.region().range();
+        Command.Prepare part = plan.partIn(local, id, anchor);
+        return locateAfter(local)
+                .thenCompose(_ -> preparer.prepare(writer.region(), part, writer::write))
+                .thenCompose(vote -> onVote(part, vote))
+                .exceptionally(failure -> {
+                    throw withoutEffect(Futures.unwrap(failure));
+                })
+                .thenCompose(result -> {
+                    decision = new Command.Decide(id, result, participants);
+                    return writer.writeOnce(decision);
+                });
+    }
+
+    /**
+     * Finds the remaining regions. Loops over cached routes, because recursion could overflow the
+     * stack.
+     */
+    private CompletableFuture<?> locateAfter(KeyRange region) {
+        Optional<Bytes> key = plan.firstKeyAfter(region);
+        while (key.isPresent()) {
+            CompletableFuture<KeyRange> next =
+                    cluster.locateAvailable(key.get())
+                            .thenApply(found -> {
+                                unprepared.add(found);
+                                return found;
+                            });
+            if (!Futures.hasSucceeded(next)) {
+                return next.thenCompose(this::locateAfter);
+            }
+            key = plan.firstKeyAfter(next.join());
+        }
+        return plan.isBatch() ? CompletableFuture.completedFuture(null) : cluster.checkOracle();
+    }
+
+    /** Prepares the next region, or returns the result to decide. */
+    private CompletableFuture<CommandResult> onVote(Command.Prepare part, Vote vote) {
+        if (!(vote.result() instanceof CommandResult.Prepared prepared)) {
+            return CompletableFuture.completedFuture(vote.result());
+        }
+        matched &= prepared.matched();
+        if (!matched && !plan.isBatch()) {
+            return CompletableFuture.completedFuture(new CommandResult.Aborted());
+        }
+        if (table.part(id) == null) {
+            throw RegionErrors.serverIsBusy(); // another leader has aborted this attempt
+        }
+        scanDigest += vote.scanDigest();
+        for (int i = 0; i < prepared.current().size(); i++) {
+            Bytes key = part.batch().steps().get(i).key();
+            currentVersions.put(key, prepared.current().get(i));
+            nextVersions.put(key, prepared.next().get(i));
+        }
+        KeyRange region = unprepared.poll();
+        if (region == null) {
+            return resultOfVotes();
+        }
+        Command.Prepare next = plan.partIn(region, id, anchor);
+        participants.add(region.startInclusive());
+        return cluster.prepare(region, next).thenCompose(nextVote -> onVote(next, nextVote));
+    }
+
+    /**
+     * Runs while all locks are held, so the timestamps of conflicting transactions follow their
+     * order.
+     */
+    private CompletableFuture<CommandResult> resultOfVotes() {
+        if (plan.isBatch()) {
+            return CompletableFuture.completedFuture(
+                    matched
+                            ? new CommandResult.BatchSwapped(inStepOrder(nextVersions))
+                            : new CommandResult.BatchConflict(inStepOrder(currentVersions)));
+        }
+        return scanDigest == plan.scanDigest()
+                ? cluster.timestamp().thenApply(CommandResult.Committed::new)
+                : CompletableFuture.completedFuture(new CommandResult.Aborted());
+    }
+
+    private List<Long> inStepOrder(Map<Bytes, Long> versions) {
+        return plan.steps().stream()
+                .map(step -> Objects.requireNonNull(versions.get(step.key())))
+                .toList();
+    }
+
+    /** Runs the second phase. {@link TransactionRecovery} completes it after a failure. */
+    CompletableFuture<?> finish(TransactionRecovery recovery) {
+        TransactionTable.State state = table.stateOf(id);
+        if (state == TransactionTable.State.COMMITTED) {
+            return recovery.finishCommit(Objects.requireNonNull(decision));
+        }
+        if (state == TransactionTable.State.ABSENT) {
+            return cluster.finish(participants, id, false);
+        }
+        CompletableFuture<?> aborted =
+                Futures.started(() -> writer.write(new Command.Finish(id, false)));
+        // A decision with an unknown outcome may still precede the abort in the log.
+        return decision == null
+                ? cluster.finish(participants, id, false)
+                : aborted.thenCompose(_ ->
+                        cluster.finish(
+                                table.stateOf(id) == TransactionTable.State.ABSENT
+                                        ? participants
+                                        : List.of(),
+                                id,
+                                false));
+    }
+
+    /**
+     * Maps a failure before the decision. The client must neither change its route because of
+     * another region, nor consider the outcome unknown.
+     */
+    private static RuntimeException withoutEffect(Throwable cause) {
+        String reason = "cannot prepare the transaction: " + cause.getMessage();
+        return switch (cause) {
+            case InvalidRequestException _ -> new IllegalArgumentException(reason);
+            case RequestRejectedException _ -> RegionErrors.storeNotWritable(reason);
+            case FlareDbException _, RaftOutcomeUnknownException _, SessionExpiredException _ ->
+                    RegionErrors.serverIsBusy(Duration.ZERO, reason);
+            default -> new CompletionException(cause);
+        };
+    }
+}

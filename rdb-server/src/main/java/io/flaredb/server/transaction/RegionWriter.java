@@ -1,0 +1,20 @@
+package io.flaredb.server.transaction;
+
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.server.region.RegionPeer;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Proposes commands for one request to the region that it addresses. Each command passes the checks
+ * of a client write, and waits for conflicting locks.
+ */
+public interface RegionWriter {
+    RegionPeer region();
+
+    /** Proposes a command without deduplication. */
+    CompletableFuture<CommandResult> write(Command command);
+
+    /** Proposes a command under the request's ID. The result may be that of an earlier attempt. */
+    CompletableFuture<CommandResult> writeOnce(Command command);
+}

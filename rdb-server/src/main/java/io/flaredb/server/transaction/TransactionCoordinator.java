@@ -1,0 +1,187 @@
+package io.flaredb.server.transaction;
+
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.StorageEngine;
+import io.micrometer.core.instrument.Counter;
+import java.security.SecureRandom;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Commits the transactions whose anchor region this store leads, and prepares those of other
+ * coordinators. Never blocks. Thread-safe.
+ */
+public final class TransactionCoordinator implements AutoCloseable {
+    private static final Logger log = LoggerFactory.getLogger(TransactionCoordinator.class);
+    private static final LogRateLimiter FAILURE_LOG = new LogRateLimiter();
+    private static final long SWEEP_INTERVAL_MILLIS = 250;
+
+    /** The approximate heap overhead of a step and its lock. */
+    private static final int STEP_OVERHEAD_BYTES = 192;
+
+    private final ScheduledExecutorService thread =
+            Executors.newSingleThreadScheduledExecutor(
+                    Thread.ofPlatform().daemon().name("transactions").factory());
+
+    // Separate, because a transaction that exceeds its budget is admitted only while that is
+    // unused.
+    private final RequestMemoryBudget smallBudget =
+            new RequestMemoryBudget(HeapBudget.TRANSACTIONS.bytes() / 2);
+    private final RequestMemoryBudget largeBudget =
+            new RequestMemoryBudget(HeapBudget.TRANSACTIONS.bytes() / 2);
+
+    private final Set<UUID> attempts = ConcurrentHashMap.newKeySet();
+    private final long idPrefix = new SecureRandom().nextLong();
+    private final AtomicLong lastId = new AtomicLong();
+    private final Supplier<Collection<RegionPeer>> regions;
+    private final Preparer preparer;
+    private final ParticipantClient cluster;
+    private final TransactionRecovery recovery;
+    private final LockWaitQueue lockWaits;
+    private final MetricGroup metrics;
+    private final Counter committed;
+    private final Counter conflicts;
+    private final Counter failed;
+
+    /** Creates a coordinator without starting a thread. */
+    public TransactionCoordinator(
+            StorageEngine engine,
+            ReadPool readPool,
+            Supplier<Collection<RegionPeer>> regions,
+            Supplier<ClusterClient> client,
+            MetricGroup metrics,
+            Consumer<Throwable> onCorruption) {
+        this.regions = regions;
+        this.metrics = metrics;
+        this.preparer = new Preparer(engine, readPool, onCorruption);
+        this.cluster = new ParticipantClient(client);
+        this.recovery = new TransactionRecovery(cluster, attempts::contains, metrics);
+        this.lockWaits =
+                new LockWaitQueue(
+                        thread, HeapBudget.LOCK_WAITS.bytes(), LockWaitQueue.MAX_WAIT, metrics);
+        this.committed = attemptCounter(metrics, "committed");
+        this.conflicts = attemptCounter(metrics, "conflict");
+        this.failed = attemptCounter(metrics, "failed");
+        metrics.gauge(
+                "flaredb.transactions.prepared",
+                "Transactions that hold locks, counted once per region that the store leads",
+                () ->
+                        ledRegions().stream()
+                                .mapToInt(region ->
+                                        region.stateMachine().transactions().parts().size())
+                                .sum());
+    }
+
+    private static Counter attemptCounter(MetricGroup metrics, String result) {
+        return metrics.counter(
+                "flaredb.transaction.attempts",
+                "Two-phase commits that the store coordinated",
+                "result",
+                result);
+    }
+
+    /** Starts to recover the transactions of failed coordinators. */
+    public void start() {
+        thread.scheduleWithFixedDelay(this::sweep, 0, SWEEP_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    private void sweep() {
+        try {
+            recovery.sweep(ledRegions());
+        } catch (RuntimeException | Error e) {
+            if (!thread.isShutdown() && FAILURE_LOG.isDue()) {
+                log.warn("transaction recovery failed and will be retried", e);
+            }
+        }
+    }
+
+    private List<RegionPeer> ledRegions() {
+        return regions.get().stream().filter(RegionPeer::isLeader).toList();
+    }
+
+    public LockWaitQueue lockWaits() {
+        return lockWaits;
+    }
+
+    /**
+     * Makes one attempt to commit.
+     *
+     * @param sizeBytes the size of the request
+     * @return completes when the decision is durable. After a {@link RegionException}, this attempt
+     *     has had no effect.
+     */
+    public CompletableFuture<CommandResult> commit(
+            CommitPlan plan, int sizeBytes, RegionWriter anchor) {
+        UUID id = new UUID(idPrefix, lastId.incrementAndGet());
+        CommitAttempt attempt = new CommitAttempt(id, plan, anchor, preparer, cluster);
+        int retainedBytes = sizeBytes + plan.steps().size() * STEP_OVERHEAD_BYTES;
+        RequestMemoryBudget reserved =
+                retainedBytes < CongestionWindow.LARGE_BYTES ? smallBudget : largeBudget;
+        if (!reserved.tryReserve(retainedBytes)) {
+            throw RegionErrors.serverIsBusy();
+        }
+        attempts.add(id);
+        return Futures.started(attempt::decide)
+                .whenComplete((result, _) -> {
+                    counterOf(result).increment();
+                    attempts.remove(id);
+                    Futures.started(() -> attempt.finish(recovery))
+                            .whenComplete((_, _) -> reserved.release(retainedBytes));
+                });
+    }
+
+    private Counter counterOf(@Nullable CommandResult result) {
+        return switch (result) {
+            case CommandResult.Committed _, CommandResult.BatchSwapped _ -> committed;
+            case CommandResult.Aborted _, CommandResult.BatchConflict _ -> conflicts;
+            case null, default -> failed;
+        };
+    }
+
+    /** Prepares a part for the coordinator in another region. */
+    public CompletableFuture<Vote> prepare(Command.Prepare part, RegionWriter participant) {
+        return preparer.prepare(participant.region(), part, participant::writeOnce);
+    }
+
+    /**
+     * Completes when all participants have applied the commits that a region has decided so far.
+     */
+    public CompletableFuture<Void> finishCommits(RegionPeer region) {
+        return CompletableFuture.allOf(
+                region.stateMachine().transactions().commits().stream()
+                        .map(recovery::finishCommit)
+                        .toArray(CompletableFuture<?>[]::new));
+    }
+
+    /** Stops the recovery, and lets the waiting requests time out. Idempotent. */
+    @Override
+    public void close() {
+        thread.shutdown();
+        metrics.close();
+    }
+}

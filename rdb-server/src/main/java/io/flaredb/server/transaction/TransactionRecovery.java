@@ -1,0 +1,131 @@
+package io.flaredb.server.transaction;
+
+import com.google.common.collect.Lists;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.transaction.PreparedPart;
+import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import io.micrometer.core.instrument.Counter;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
+
+/**
+ * Completes the second phase of the transactions in the regions that this store leads, whatever has
+ * happened to their coordinators. Locks therefore need no expiry. Thread-safe.
+ */
+final class TransactionRecovery {
+    private static final int MAX_IDS_PER_ENTRY = 4_096;
+
+    private final ParticipantClient cluster;
+    private final Predicate<UUID> isCoordinated;
+    private final Counter recovered;
+
+    /** The second phase of each commit, until its record is deleted. */
+    private final Map<UUID, CompletableFuture<Void>> finishing = new ConcurrentHashMap<>();
+
+    /**
+     * The parts that the last sweep has seen, with their latest resolution. Confined to the
+     * sweeping thread.
+     */
+    private Map<PartId, CompletableFuture<?>> seen = Map.of();
+
+    private record PartId(RegionId region, UUID transaction) {}
+
+    /**
+     * @param isCoordinated whether this store is still running an attempt
+     */
+    TransactionRecovery(
+            ParticipantClient cluster, Predicate<UUID> isCoordinated, MetricGroup metrics) {
+        this.cluster = cluster;
+        this.isCoordinated = isCoordinated;
+        this.recovered =
+                metrics.counter(
+                        "flaredb.transaction.recoveries",
+                        "Prepared transactions that a region finished without their coordinator");
+    }
+
+    /** Sends a commit to its participants, unless that is in flight or has succeeded. */
+    CompletableFuture<Void> finishCommit(Command.Decide commit) {
+        CompletableFuture<Void> last = finishing.get(commit.id());
+        if (last == null || last.isCompletedExceptionally()) {
+            last = cluster.finish(commit.participants(), commit.id(), true);
+            finishing.put(commit.id(), last);
+        }
+        return last;
+    }
+
+    /**
+     * Starts the work that is due, without waiting for it. The next sweep repeats work that fails.
+     */
+    void sweep(List<RegionPeer> ledRegions) {
+        Map<PartId, CompletableFuture<?>> parts = new HashMap<>();
+        Set<UUID> obsolete = new HashSet<>(finishing.keySet());
+        for (RegionPeer region : ledRegions) {
+            TransactionTable table = region.stateMachine().transactions();
+            for (PreparedPart part : table.parts()) {
+                PartId id = new PartId(region.id(), part.command().id());
+                CompletableFuture<?> last = seen.get(id);
+                if (last == null) {
+                    parts.put(
+                            id,
+                            CompletableFuture.completedFuture(
+                                    null)); // its coordinator is probably alive
+                } else {
+                    parts.put(id, last.isDone() ? resolve(region, part.command()) : last);
+                }
+            }
+            List<UUID> finished = new ArrayList<>();
+            for (Command.Decide commit : table.commits()) {
+                obsolete.remove(commit.id());
+                if (Futures.hasSucceeded(finishCommit(commit))) {
+                    finished.add(commit.id());
+                }
+            }
+            Lists.partition(finished, MAX_IDS_PER_ENTRY)
+                    .forEach(ids -> propose(region, new Command.DeleteCommitRecords(ids)));
+        }
+        seen = parts;
+        obsolete.forEach(finishing::remove);
+    }
+
+    private CompletableFuture<?> resolve(RegionPeer region, Command.Prepare part) {
+        if (region.range().contains(part.anchor())) {
+            // An abort is always safe in the anchor region, where the log orders it with the
+            // decision.
+            return isCoordinated.test(part.id())
+                    ? CompletableFuture.completedFuture(null)
+                    : finish(region, part.id(), false);
+        }
+        return cluster.status(part.anchor(), part.id())
+                .thenCompose(status ->
+                        status.hasCommit()
+                                ? finish(region, part.id(), status.getCommit())
+                                : CompletableFuture.completedFuture(null));
+    }
+
+    private CompletableFuture<Void> finish(RegionPeer region, UUID id, boolean commit) {
+        return region.stateMachine().transactions().part(id) == null
+                ? CompletableFuture.completedFuture(null)
+                : propose(region, new Command.Finish(id, commit)).thenRun(recovered::increment);
+    }
+
+    private static CompletableFuture<?> propose(RegionPeer region, Command command) {
+        RaftCommand entry = new RaftCommand.Write(command);
+        return region.hasSpaceFor(entry)
+                ? region.propose(entry)
+                : CompletableFuture.failedFuture(RegionErrors.storeNotWritable("disk full"));
+    }
+}

@@ -1,0 +1,8 @@
+/**
+ * Coordinates the two-phase commit of transactions, queues the requests that meet their locks, and
+ * finishes the transactions of failed coordinators.
+ */
+@NullMarked
+package io.flaredb.server.transaction;
+
+import org.jspecify.annotations.NullMarked;
