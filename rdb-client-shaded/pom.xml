@@ -158,6 +158,7 @@
                     exports io.flaredb.client.lease;
                     exports io.flaredb.client.metrics;
                     exports io.flaredb.client.recipe;
+                    exports io.flaredb.client.snapshot;
                     exports io.flaredb.client.transaction;
                     exports io.flaredb.client.tso;
                     exports io.flaredb.client.typed;

@@ -6,6 +6,7 @@ import io.flaredb.client.internal.factory.DefaultFlareDb;
 import io.flaredb.client.internal.factory.EmbeddedLoader;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
+import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.client.transaction.Committed;
 import io.flaredb.client.transaction.Transaction;
@@ -14,6 +15,7 @@ import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedKv;
 import io.flaredb.client.watch.Watches;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -145,6 +147,31 @@ public interface FlareDb extends AutoCloseable {
 
     /** Returns the interface for leases, which delete their CAS keys when they end. */
     Leases leases();
+
+    /** Opens a snapshot that lasts 5 minutes. See {@link #snapshot(Duration)}. */
+    default Snapshot snapshot() {
+        return snapshot(Snapshot.DEFAULT_LIFETIME);
+    }
+
+    /**
+     * Opens a consistent read-only view of all keys. This briefly pauses writes in every region, so
+     * the cluster limits the rate, and concurrent callers share a pause.
+     *
+     * @param lifetime the time after which the snapshot expires unless it is renewed; between 1
+     *     second and 1 hour
+     * @throws UnavailableException if any region or the placement driver is unavailable
+     * @throws RequestRejectedException if 256 snapshots are open. Users who are not administrators
+     *     may have 16 each and 128 together
+     */
+    Snapshot snapshot(Duration lifetime);
+
+    /** The asynchronous form of {@link #snapshot()}. */
+    default CompletableFuture<Snapshot> snapshotAsync() {
+        return snapshotAsync(Snapshot.DEFAULT_LIFETIME);
+    }
+
+    /** The asynchronous form of {@link #snapshot(Duration)}. */
+    CompletableFuture<Snapshot> snapshotAsync(Duration lifetime);
 
     /** Returns the interface for locks, leader elections and prefix caches. */
     Recipes recipes();

@@ -8,6 +8,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.storage.ReadFailedException;
@@ -35,6 +36,8 @@ final class EmbeddedErrorMapper {
                                             + error.getServerIsBusy().getReason(),
                             TimeUnit.MILLISECONDS.toNanos(error.getServerIsBusy().getBackoffMs()),
                             null);
+            case SNAPSHOT_NOT_FOUND ->
+                    new SnapshotLostException(error.getSnapshotNotFound().getTimestamp());
             case STORE_NOT_WRITABLE ->
                     new RequestRejectedException(
                             "the embedded store rejects writes: "

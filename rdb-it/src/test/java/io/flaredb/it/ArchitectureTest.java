@@ -207,6 +207,7 @@ class ArchitectureTest {
                         "lease",
                         "metrics",
                         "recipe",
+                        "snapshot",
                         "transaction",
                         "tso",
                         "typed",

@@ -36,6 +36,8 @@ import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvHandler;
+import io.flaredb.server.snapshot.SnapshotCoordinator;
+import io.flaredb.server.snapshot.SnapshotParticipant;
 import io.flaredb.server.stall.StallProbe;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
@@ -85,6 +87,8 @@ public final class StoreNode implements AutoCloseable {
     private final RegionRouter router;
     private final LeaseMonitor leases;
     private final TransactionCoordinator transactions;
+    private final SnapshotCoordinator snapshots;
+    private final SnapshotParticipant snapshotSteps;
     private final KvHandler handler;
     private final HistoryRetention historyRetention;
     private final WatchHandler watches;
@@ -163,6 +167,17 @@ public final class StoreNode implements AutoCloseable {
                         new LeaseLookup(this::cluster),
                         options.environment().newMetricGroup(),
                         onFatal);
+        this.snapshots =
+                new SnapshotCoordinator(
+                        router, this::cluster, options.environment().newMetricGroup());
+        this.snapshotSteps =
+                new SnapshotParticipant(
+                        engine,
+                        router,
+                        this::regions,
+                        readPool,
+                        transactions::finishCommits,
+                        options.environment().newMetricGroup());
         this.handler =
                 new KvHandler(
                         engine,
@@ -173,6 +188,8 @@ public final class StoreNode implements AutoCloseable {
                         options.environment(),
                         leases,
                         transactions,
+                        snapshots,
+                        snapshotSteps,
                         onFatal);
     }
 
@@ -346,6 +363,7 @@ public final class StoreNode implements AutoCloseable {
         banDetector().checkBeforeStart(storedRegions());
         requireRuntime().start();
         transactions.start();
+        snapshotSteps.start();
     }
 
     /**
@@ -535,6 +553,7 @@ public final class StoreNode implements AutoCloseable {
      * waits. Idempotent.
      */
     public void drain() {
+        snapshots.close();
         writeAdmission.close();
         StoreRuntime current = runtime;
         if (current == null || failed || drained) {
@@ -573,6 +592,7 @@ public final class StoreNode implements AutoCloseable {
         if (current != null) {
             current.close();
         }
+        snapshotSteps.close();
         watches.close();
         historyRetention.close();
         policy.close();

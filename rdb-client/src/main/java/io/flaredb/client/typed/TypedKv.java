@@ -15,6 +15,7 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.internal.text.StrictUtf8;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
+import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
@@ -247,6 +248,11 @@ public final class TypedKv<V> {
     /** Returns a view whose reads are spread over all replicas. See {@link CasKv#stale}. */
     public TypedKv<V> stale() {
         return new TypedKv<>(db, cas.stale(), mapper);
+    }
+
+    /** Returns the keys of this view as they are in a snapshot. */
+    public TypedSnapshot<V> at(Snapshot snapshot) {
+        return new TypedSnapshot<>(Objects.requireNonNull(snapshot, "snapshot"), mapper);
     }
 
     /** Returns the non-blocking form of the data operations. */

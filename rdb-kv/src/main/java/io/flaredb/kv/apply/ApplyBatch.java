@@ -144,6 +144,11 @@ public final class ApplyBatch implements AutoCloseable {
         storage.advanceBounds(next);
     }
 
+    /** Executes the replicated part of {@link RaftCommand.Cut}. */
+    void raiseCutTimestamp(long timestamp) {
+        storage.raise(RegionVariable.CUT_TIMESTAMP, timestamp);
+    }
+
     private boolean isWatched() {
         return storage.variable(RegionVariable.WATCHED) != 0;
     }

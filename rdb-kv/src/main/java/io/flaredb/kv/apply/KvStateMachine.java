@@ -61,6 +61,9 @@ public final class KvStateMachine {
         /** Called after {@link RaftCommand.ChangeRange} is committed, and before the next entry. */
         default void onRangeChanged() {}
 
+        /** Called after the entry at {@code index} is committed, and before the next entry. */
+        default void updatePins(RaftCommand.PinCommand command, long index) {}
+
         /**
          * Handles {@link RaftCommand.ComputeHash}. During the call, storage reflects exactly the
          * entries before {@code index}.
@@ -231,6 +234,16 @@ public final class KvStateMachine {
                     case RaftCommand.ExpireAttached expire -> {
                         batch.beginEntry(entry.index()).expire(expire);
                         results.add(DONE);
+                    }
+                    case RaftCommand.PinCommand command -> {
+                        batch.beginEntry(entry.index());
+                        if (command instanceof RaftCommand.Cut) {
+                            batch.raiseCutTimestamp(command.timestamp());
+                        }
+                        batch.commit();
+                        admin.updatePins(command, entry.index());
+                        results.add(DONE);
+                        return;
                     }
                     case RaftCommand.MarkWatched _ -> {
                         batch.beginEntry(entry.index()).markWatched();

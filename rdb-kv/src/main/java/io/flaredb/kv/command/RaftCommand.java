@@ -22,6 +22,7 @@ public sealed interface RaftCommand {
             case InEpoch(_, RaftCommand command) -> command.addsData();
             case Stamped(_, RaftCommand command) -> command.addsData();
             case Tick _,
+                    PinCommand _,
                     Expire _,
                     ExpireAttached _,
                     ResolveWrite _,
@@ -54,7 +55,7 @@ public sealed interface RaftCommand {
                 yield false;
             }
             case InEpoch(_, RaftCommand command) -> command.needsStamp();
-            case Tick _, Expire _ -> true;
+            case Tick _, Expire _, PinCommand _ -> true;
             case Stamped _,
                     ExpireAttached _,
                     ResolveWrite _,
@@ -93,6 +94,7 @@ public sealed interface RaftCommand {
             case ExpireAttached(var attachments) ->
                     attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
             case Tick _,
+                    PinCommand _,
                     ResolveWrite _,
                     ExpireSessions _,
                     UpdateRegion _,
@@ -226,6 +228,27 @@ public sealed interface RaftCommand {
      * deduplicated.
      */
     record ExpireAllSessions(long nowMillis) implements RaftCommand {}
+
+    /** Changes the read snapshots that every replica pins in memory. */
+    sealed interface PinCommand extends RaftCommand {
+        /** Returns the timestamp of the snapshot. */
+        long timestamp();
+    }
+
+    /** Pins the data at this log index, and blocks later commits below the timestamp. */
+    record Cut(long timestamp, List<SnapshotHandle> handles) implements PinCommand {
+        public Cut {
+            handles = List.copyOf(handles);
+        }
+    }
+
+    /**
+     * Restarts the lifetime of a handle, or releases it.
+     *
+     * @param handleId 0 for all handles of the snapshot
+     */
+    record UpdatePin(long timestamp, String owner, long handleId, boolean release)
+            implements PinCommand {}
 
     /** Does nothing. Its {@linkplain Stamped stamp} advances the region time. */
     record Tick() implements RaftCommand {}

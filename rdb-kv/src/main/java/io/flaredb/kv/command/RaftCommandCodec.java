@@ -84,6 +84,7 @@ public final class RaftCommandCodec {
                 yield size;
             }
             case RaftCommand.Tick _, RaftCommand.MarkWatched _ -> 1;
+            case RaftCommand.PinCommand pin -> PinCommandCodec.sizeOf(pin);
             case RaftCommand.Expire(var keys) -> 1 + keysSize(keys);
             case RaftCommand.ExpireAttached(var attachments) ->
                     1
@@ -133,6 +134,7 @@ public final class RaftCommandCodec {
                     out.put(RAISE_VERSION_BASE).putLong(base);
             case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
             case RaftCommand.Tick _ -> out.put(TICK);
+            case RaftCommand.PinCommand pin -> PinCommandCodec.put(out, pin);
             case RaftCommand.MarkWatched _ -> out.put(MARK_WATCHED);
             case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
             case RaftCommand.ExpireAttached(var attachments) -> {
@@ -221,6 +223,7 @@ public final class RaftCommandCodec {
                     new RaftCommand.RenewVersions(
                             getList(in, RaftCommand.RenewVersions.MAX_KEYS, CommandCodec::getKey));
             case TICK -> new RaftCommand.Tick();
+            case PinCommandCodec.CUT, PinCommandCodec.UPDATE_PIN -> PinCommandCodec.get(tag, in);
             case MARK_WATCHED -> new RaftCommand.MarkWatched();
             case EXPIRE ->
                     new RaftCommand.Expire(

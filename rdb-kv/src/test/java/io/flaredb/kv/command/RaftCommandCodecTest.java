@@ -100,6 +100,12 @@ class RaftCommandCodecTest {
                         List.of(new RaftCommand.ExpireAttached.Attachment(KEY, LEASE))),
                 new RaftCommand.RaiseVersionBase(-2),
                 new RaftCommand.MarkWatched(),
+                new RaftCommand.Cut(
+                        7,
+                        List.of(
+                                new SnapshotHandle("zoë", -1, 1_000, true),
+                                new SnapshotHandle("", 2, 3, false))),
+                new RaftCommand.UpdatePin(7, "zoë", -1, true),
                 new RaftCommand.Write(new Command.GrantLease(-1, 1_000, 5, 9, "zoë")),
                 new RaftCommand.Write(
                         new Command.RenewLeases(List.of(Bytes.wrap(new byte[16])), "alice")),

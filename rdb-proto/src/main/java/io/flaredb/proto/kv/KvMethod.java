@@ -273,6 +273,38 @@ public final class KvMethod<Q, R> {
                     CountResponse::hasRegionError,
                     CountResponse::getRegionError);
 
+    public static final KvMethod<SnapshotOpenRequest, SnapshotOpenResponse> SNAPSHOT_OPEN =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getSnapshotOpenMethod(),
+                    SnapshotOpenRequest::getContext,
+                    SnapshotOpenResponse::hasRegionError,
+                    SnapshotOpenResponse::getRegionError);
+
+    public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RENEW =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getSnapshotRenewMethod(),
+                    SnapshotUpdateRequest::getContext,
+                    SnapshotUpdateResponse::hasRegionError,
+                    SnapshotUpdateResponse::getRegionError);
+
+    public static final KvMethod<SnapshotUpdateRequest, SnapshotUpdateResponse> SNAPSHOT_RELEASE =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getSnapshotReleaseMethod(),
+                    SnapshotUpdateRequest::getContext,
+                    SnapshotUpdateResponse::hasRegionError,
+                    SnapshotUpdateResponse::getRegionError);
+
+    public static final KvMethod<SnapshotStepRequest, SnapshotStepResponse> SNAPSHOT_STEP =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getSnapshotStepMethod(),
+                    SnapshotStepRequest::getContext,
+                    SnapshotStepResponse::hasRegionError,
+                    SnapshotStepResponse::getRegionError);
+
     public static final KvMethod<LeaseGrantRequest, LeaseGrantResponse> LEASE_GRANT =
             define(
                     Kind.WRITE,

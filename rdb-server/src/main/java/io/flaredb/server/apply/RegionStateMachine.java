@@ -21,7 +21,8 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Adapts a region's {@link KvStateMachine} to its Raft group. It decodes log entries and handles
- * the two kinds of entry that involve the store: region metadata updates and consistency checks.
+ * the entries that involve the store: region metadata updates, read snapshots and consistency
+ * checks.
  */
 public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final StorageEngine engine;
@@ -30,6 +31,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final ChecksumResults results;
     private final ChecksumWorker worker;
     private final RegionClock clock;
+    private final SnapshotPins pins;
     private final long lastIndexAtStart;
     private final KvStateMachine.AdminHandler admin = new StoreAdminHandler();
 
@@ -67,7 +69,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             DescriptorHolder descriptorHolder,
             ChecksumResults results,
             ChecksumWorker worker,
-            RegionClock clock) {
+            RegionClock clock,
+            SnapshotPins pins) {
+        this.pins = pins;
         this.engine = engine;
         this.kv = kv;
         this.descriptorHolder = descriptorHolder;
@@ -151,6 +155,14 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         @Override
         public void onRangeChanged() {
             descriptorHolder.publishBounds();
+        }
+
+        /** Skips replayed entries, which could revive a snapshot that has expired. */
+        @Override
+        public void updatePins(RaftCommand.PinCommand command, long index) {
+            if (Long.compareUnsigned(index, lastIndexAtStart) > 0) {
+                pins.apply(command);
+            }
         }
 
         @Override

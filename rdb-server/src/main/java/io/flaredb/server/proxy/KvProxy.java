@@ -11,6 +11,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -184,6 +185,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     private RequestFailure classify(KvMethod<?, ?> method, Throwable error) {
         return switch (error) {
+            case SnapshotLostException e -> noEffect(Code.FAILED_PRECONDITION, e.getMessage(), e);
             case InvalidRequestException e ->
                     new RequestFailure(Code.INVALID_ARGUMENT, e.getMessage(), e);
             // The handshake failed between two nodes, so the caller's credentials are not the

@@ -188,6 +188,7 @@ public final class RegionRecoverer {
             case RaftCommand.RenewVersions(var keys) -> keys.stream();
             case RaftCommand.ResolveWrite _,
                     RaftCommand.Tick _,
+                    RaftCommand.PinCommand _,
                     RaftCommand.Expire _,
                     RaftCommand.ExpireAttached _,
                     RaftCommand.ExpireSessions _,

@@ -383,7 +383,8 @@ public final class PeerRegistry {
                         peer,
                         peer.checksums(),
                         checksumWorker,
-                        peer.clock());
+                        peer.clock(),
+                        peer.pins());
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);

@@ -10,6 +10,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RegionNotFound;
 import io.flaredb.proto.kv.ServerIsBusy;
 import io.flaredb.proto.kv.SessionExpired;
+import io.flaredb.proto.kv.SnapshotNotFound;
 import io.flaredb.proto.kv.StoreNotWritable;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.ClosedException;
@@ -149,5 +150,14 @@ public final class RegionErrors {
                 RegionError.newBuilder()
                         .setStoreNotWritable(StoreNotWritable.newBuilder().setReason(reason))
                         .build());
+    }
+
+    /** This replica does not have a read snapshot. */
+    public static RegionException snapshotNotFound(RegionPeer region, long timestamp) {
+        var error =
+                SnapshotNotFound.newBuilder()
+                        .setTimestamp(timestamp)
+                        .setReason(region.pins().whyMissing(timestamp, region.isLeader()));
+        return new RegionException(RegionError.newBuilder().setSnapshotNotFound(error).build());
     }
 }

@@ -18,6 +18,7 @@ import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.RegionStateMachine;
+import io.flaredb.server.apply.SnapshotPins;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.server.history.ChangeHistory;
@@ -69,6 +70,8 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final ProposalBatcher proposals;
     private final ProposalBatcher renewals; // separate, so that they overtake queued writes
     private final RegionClock clock;
+    private final SnapshotPins pins;
+    private final WriteBarrier barrier = new WriteBarrier();
     private final ReadIndexBatcher readIndexBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
     private final ReadIndexBatcher leaseReadBatcher =
@@ -119,6 +122,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
         this.stateMachine = new KvStateMachine(engine.replicas(), id, initialBounds, history);
         this.clock = new RegionClock(elapsed);
+        this.pins = new SnapshotPins(engine, id, clock);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
         this.renewals = new ProposalBatcher(this::proposeToGroup, limiter.withOwnSlots());
     }
@@ -232,6 +236,16 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return history;
     }
 
+    /** Returns the read snapshots of this replica. */
+    public SnapshotPins pins() {
+        return pins;
+    }
+
+    /** Returns the barrier that every proposal passes. */
+    public WriteBarrier barrier() {
+        return barrier;
+    }
+
     public Region descriptor() {
         return descriptor;
     }
@@ -278,7 +292,10 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      *     io.flaredb.raft.RaftOutcomeUnknownException}
      */
     public CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return pendingProposals.add(() -> proposeToGroup(entry), () -> {}, applied -> applied);
+        return pendingProposals.add(
+                () -> barrier.submit(entry, () -> proposeToGroup(entry)),
+                () -> {},
+                applied -> applied);
     }
 
     /**
@@ -299,7 +316,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             Function<ApplyResult, R> toResult) {
         ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
         Supplier<CompletableFuture<ApplyResult>> proposal =
-                () -> batcher.add(entry, epochVersion, executor);
+                () -> barrier.submit(entry, () -> batcher.add(entry, epochVersion, executor));
         return pendingProposals.add(
                 () -> inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal)),
                 onComplete,
@@ -486,6 +503,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             running.close();
         }
         history.close();
+        pins.close();
     }
 
     /**

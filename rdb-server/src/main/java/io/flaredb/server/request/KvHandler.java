@@ -12,6 +12,8 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.snapshot.SnapshotCoordinator;
+import io.flaredb.server.snapshot.SnapshotParticipant;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.concurrent.CompletableFuture;
@@ -61,6 +63,8 @@ public final class KvHandler {
             ServerEnvironment environment,
             LeaseMonitor leases,
             TransactionCoordinator transactions,
+            SnapshotCoordinator snapshots,
+            SnapshotParticipant snapshotSteps,
             Consumer<Throwable> onCorruption) {
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads =
@@ -91,6 +95,7 @@ public final class KvHandler {
         this.authorizer = new KvAuthorizer(environment.accessControl());
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
         new TransactionOperations(transactions, authorizer).addTo(operations);
+        new SnapshotOperations(snapshots, snapshotSteps, authorizer).addTo(operations);
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),
@@ -165,6 +170,7 @@ public final class KvHandler {
             case KvOperation.Transact<R> transact ->
                     writes.transact(
                             target, transact, owners.of(inFlight.context().caller()), inFlight);
+            case KvOperation.Delegated<R> delegated -> delegated.start(inFlight);
             case KvOperation.Release<R> release -> writes.release(target, release, inFlight);
             case KvOperation.Resolve<R> resolve ->
                     writes.resolve(

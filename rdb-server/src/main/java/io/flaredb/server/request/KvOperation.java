@@ -5,14 +5,17 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.RegionWriter;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -123,6 +126,30 @@ sealed interface KvOperation<R> {
         @Override
         public KeyAccess permission() {
             return KeyAccess.WRITE;
+        }
+    }
+
+    /** Accesses no keys, and leaves routing and execution to another component. */
+    record Delegated<R>(Supplier<CompletableFuture<R>> run) implements KvOperation<R> {
+        @Override
+        public KeyAccess permission() {
+            return KeyAccess.READ;
+        }
+
+        @Override
+        public KeyScope scope() {
+            return new KeyScope.Keys(List.of());
+        }
+
+        void start(InFlightRequest<R> request) {
+            Futures.started(run)
+                    .whenComplete((response, failure) -> {
+                        if (failure == null) {
+                            request.succeed(response);
+                        } else {
+                            request.fail(failure);
+                        }
+                    });
         }
     }
 

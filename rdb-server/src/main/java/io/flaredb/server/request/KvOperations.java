@@ -44,9 +44,11 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
+import io.flaredb.server.snapshot.ReadSource;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.engine.KvView;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.HashMap;
@@ -69,6 +71,7 @@ final class KvOperations {
 
     private final Map<KvMethod<?, ?>, BiFunction<?, CallerIdentity, ?>> entries = new HashMap<>();
     private final StorageEngine engine;
+    private final ReadSource source;
     private final int maxResponseBytes;
 
     /**
@@ -79,6 +82,7 @@ final class KvOperations {
      */
     KvOperations(StorageEngine engine, int maxResponseBytes) {
         this.engine = engine;
+        this.source = new ReadSource(engine);
         this.maxResponseBytes = maxResponseBytes;
         register(KvMethod.RAW_PUT, KvOperations::rawPut);
         register(KvMethod.RAW_GET, this::rawGet);
@@ -94,7 +98,7 @@ final class KvOperations {
                 request ->
                         count(
                                 request,
-                                range -> engine.count(range, COUNT_PAGE_KEYS),
+                                (data, range) -> data.count(range, COUNT_PAGE_KEYS),
                                 _ -> Footprint.NONE));
         register(KvMethod.COMPARE_AND_SWAP, this::compareAndSwap);
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
@@ -112,7 +116,7 @@ final class KvOperations {
                 request ->
                         count(
                                 request,
-                                range -> engine.countVersioned(range, COUNT_PAGE_KEYS),
+                                (data, range) -> data.countVersioned(range, COUNT_PAGE_KEYS),
                                 Footprint::reading));
         register(KvMethod.RESOLVE_WRITE, KvOperations::resolveWrite);
     }
@@ -138,6 +142,7 @@ final class KvOperations {
         if (entry == null) {
             throw new IllegalStateException("no operation is registered for " + method);
         }
+        ReadSource.validate(method, request);
         return entry.apply(request, caller);
     }
 
@@ -151,15 +156,18 @@ final class KvOperations {
     }
 
     private KvOperation<RawGetResponse> rawGet(RawGetRequest request) {
+        boolean isLive = request.getContext().getSnapshotTimestamp() == 0;
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Read<>(
                 KeyScope.of(key),
                 key.size(),
                 _ -> {
-                    Bytes value = engine.getFromMemory(key);
+                    Bytes value = isLive ? engine.getFromMemory(key) : null;
                     return value == null ? null : ResponseMapper.rawGet(value);
                 },
-                _ -> ResponseMapper.rawGet(engine.get(key)));
+                source.bind(
+                        request.getContext(),
+                        (data, _, _) -> ResponseMapper.rawGet(data.get(key))));
     }
 
     private static KvOperation<RawDeleteResponse> rawDelete(RawDeleteRequest request) {
@@ -181,15 +189,17 @@ final class KvOperations {
                 new KeyScope.ScanRange(range, reverse),
                 request.getSerializedSize(),
                 null,
-                region ->
-                        ResponseMapper.rawScan(
-                                engine.scan(
-                                        new RangeScan(
-                                                range.intersect(region.range()),
-                                                limit,
-                                                maxResponseBytes,
-                                                reverse,
-                                                keysOnly))));
+                source.bind(
+                        request.getContext(),
+                        (data, bounds, _) ->
+                                ResponseMapper.rawScan(
+                                        data.scan(
+                                                new RangeScan(
+                                                        range.intersect(bounds),
+                                                        limit,
+                                                        maxResponseBytes,
+                                                        reverse,
+                                                        keysOnly)))));
     }
 
     private KvOperation<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest request) {
@@ -198,7 +208,10 @@ final class KvOperations {
                 new KeyScope.Keys(keys),
                 request.getSerializedSize() + KEY_OVERHEAD_BYTES * keys.size(),
                 null,
-                _ -> ResponseMapper.rawBatchGet(engine.getAll(keys, maxResponseBytes)));
+                source.bind(
+                        request.getContext(),
+                        (data, _, _) ->
+                                ResponseMapper.rawBatchGet(data.getAll(keys, maxResponseBytes))));
     }
 
     private static KvOperation<RawBatchPutResponse> rawBatchPut(RawBatchPutRequest request) {
@@ -268,18 +281,22 @@ final class KvOperations {
     }
 
     private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
+        boolean isLive = request.getContext().getSnapshotTimestamp() == 0;
         Bytes key = KvRequestValidator.key(request.getKey());
         Read<CasGetResponse> read =
                 new Read<>(
                         KeyScope.of(key),
                         key.size(),
                         region -> {
-                            CasValue value = engine.getVersionedFromMemory(key);
+                            CasValue value = isLive ? engine.getVersionedFromMemory(key) : null;
                             return value == null
                                     ? null
-                                    : ResponseMapper.casGet(value, region.clock());
+                                    : ResponseMapper.casGet(value, region.clock()::nowMillis);
                         },
-                        region -> ResponseMapper.casGet(engine.getVersioned(key), region.clock()),
+                        source.bind(
+                                request.getContext(),
+                                (data, _, time) ->
+                                        ResponseMapper.casGet(data.getVersioned(key), time)),
                         Footprint.reading(List.of(key)));
         if (!request.hasReservation()) {
             return read;
@@ -300,16 +317,18 @@ final class KvOperations {
                 new KeyScope.ScanRange(range, reverse),
                 request.getSerializedSize(),
                 null,
-                region ->
-                        ResponseMapper.casScan(
-                                engine.scanVersioned(
-                                        new RangeScan(
-                                                range.intersect(region.range()),
-                                                limit,
-                                                maxResponseBytes,
-                                                reverse,
-                                                keysOnly)),
-                                region.clock()),
+                source.bind(
+                        request.getContext(),
+                        (data, bounds, time) ->
+                                ResponseMapper.casScan(
+                                        data.scanVersioned(
+                                                new RangeScan(
+                                                        range.intersect(bounds),
+                                                        limit,
+                                                        maxResponseBytes,
+                                                        reverse,
+                                                        keysOnly)),
+                                        time)),
                 Footprint.reading(range));
     }
 
@@ -319,9 +338,11 @@ final class KvOperations {
                 new KeyScope.Keys(keys),
                 request.getSerializedSize() + KEY_OVERHEAD_BYTES * keys.size(),
                 null,
-                region ->
-                        ResponseMapper.casBatchGet(
-                                engine.getAllVersioned(keys, maxResponseBytes), region.clock()),
+                source.bind(
+                        request.getContext(),
+                        (data, _, time) ->
+                                ResponseMapper.casBatchGet(
+                                        data.getAllVersioned(keys, maxResponseBytes), time)),
                 Footprint.reading(keys));
     }
 
@@ -336,16 +357,19 @@ final class KvOperations {
                         ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
     }
 
-    private static KvOperation<CountResponse> count(
+    private KvOperation<CountResponse> count(
             CountRequest request,
-            Function<KeyRange, CountPage> counter,
+            BiFunction<KvView, KeyRange, CountPage> counter,
             Function<KeyRange, Footprint> footprint) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         return new Read<>(
                 new KeyScope.ScanRange(range, false),
                 request.getSerializedSize(),
                 null,
-                region -> ResponseMapper.count(counter.apply(range.intersect(region.range()))),
+                source.bind(
+                        request.getContext(),
+                        (data, bounds, _) ->
+                                ResponseMapper.count(counter.apply(data, range.intersect(bounds)))),
                 footprint.apply(range));
     }
 

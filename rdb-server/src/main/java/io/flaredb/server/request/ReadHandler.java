@@ -102,7 +102,7 @@ final class ReadHandler {
         try {
             checked = begin(target, read);
             readIndex =
-                    target.getStaleRead()
+                    allowsAnyReplica(target)
                             ? NO_WAIT
                             : awaitReadIndex(checked.region(), read.retainedBytes());
         } catch (RuntimeException e) {
@@ -262,12 +262,13 @@ final class ReadHandler {
     }
 
     private <R> CheckedRead<R> begin(RegionContext target, Read<R> read) {
-        RegionPeer region = target.getStaleRead() ? router.replica(target) : router.leader(target);
+        RegionPeer region =
+                allowsAnyReplica(target) ? router.replica(target) : router.leader(target);
         long epochVersion =
                 target.hasRegionEpoch()
                         ? target.getRegionEpoch().getVersion()
                         : region.epochVersion();
-        if (target.getStaleRead()) {
+        if (allowsAnyReplica(target)) {
             region.checkIsMember();
             region.checkEpochVersion(
                     epochVersion); // a scan resumes at the end of the client's route
@@ -278,6 +279,11 @@ final class ReadHandler {
                 region,
                 region.snapshotInstallCount(),
                 epochVersion,
-                target.getStaleRead() ? Footprint.NONE : read.footprint());
+                allowsAnyReplica(target) ? Footprint.NONE : read.footprint());
+    }
+
+    /** Such a read needs no ReadIndex and ignores intents. */
+    private static boolean allowsAnyReplica(RegionContext target) {
+        return target.getStaleRead() || target.getSnapshotTimestamp() != 0;
     }
 }

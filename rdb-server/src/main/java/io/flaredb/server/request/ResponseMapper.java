@@ -45,6 +45,7 @@ import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.KeyExpiry;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -81,21 +82,21 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasGetResponse casGet(@Nullable CasValue value, RegionClock clock) {
+    static CasGetResponse casGet(@Nullable CasValue value, LongSupplier clock) {
         var response = CasGetResponse.newBuilder();
         if (value != null) {
             response.setVersion(value.version()).setValue(wrap(value.value()));
             switch (value.expiry()) {
                 case null -> {}
                 case KeyExpiry.Deadline deadline ->
-                        response.setTtlMs(deadline.remainingMillis(clock.nowMillis()));
+                        response.setTtlMs(deadline.remainingMillis(clock.getAsLong()));
                 case KeyExpiry.Attached(Bytes leaseId) -> response.setLeaseId(wrap(leaseId));
             }
         }
         return response.build();
     }
 
-    static CasScanResponse casScan(ScanPage<CasEntry> page, RegionClock clock) {
+    static CasScanResponse casScan(ScanPage<CasEntry> page, LongSupplier clock) {
         var response = CasScanResponse.newBuilder();
         page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         if (page.resumeKey() != null) {
@@ -104,7 +105,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page, RegionClock clock) {
+    static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page, LongSupplier clock) {
         var response = CasBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
         page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         return response.build();
@@ -370,7 +371,7 @@ final class ResponseMapper {
                 .build();
     }
 
-    private static VersionedEntry entry(CasEntry entry, RegionClock clock) {
+    private static VersionedEntry entry(CasEntry entry, LongSupplier clock) {
         var message =
                 VersionedEntry.newBuilder()
                         .setKey(wrap(entry.key()))
@@ -379,7 +380,7 @@ final class ResponseMapper {
         switch (entry.expiry()) {
             case null -> {}
             case KeyExpiry.Deadline deadline ->
-                    message.setTtlMs(deadline.remainingMillis(clock.nowMillis()));
+                    message.setTtlMs(deadline.remainingMillis(clock.getAsLong()));
             case KeyExpiry.Attached(Bytes leaseId) -> message.setLeaseId(wrap(leaseId));
         }
         return message.build();

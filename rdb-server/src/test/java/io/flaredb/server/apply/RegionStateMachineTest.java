@@ -63,7 +63,8 @@ class RegionStateMachineTest {
                 new EmptyDescriptorHolder(),
                 checks,
                 new ChecksumWorker(engine, failure -> {}),
-                clock);
+                clock,
+                new SnapshotPins(engine, REGION, clock));
     }
 
     @AfterEach

@@ -177,6 +177,7 @@ class RequestPathTest {
         for (KvMethod<?, ?> method : KvMethod.values()) {
             // LeaseAccessTest covers the lease methods, which need no key permission.
             if (!method.name().startsWith("Lease")
+                    && !method.name().startsWith("Snapshot")
                     && !method.name().startsWith("Txn")
                     && (transport != Transport.STREAM || method.batching() != null)) {
                 assertExecutedAndAuthorized(transport, method);

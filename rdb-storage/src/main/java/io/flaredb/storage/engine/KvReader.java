@@ -108,7 +108,6 @@ final class KvReader implements CasEvaluator.CommittedState {
         return getAll(ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry);
     }
 
-    /** Reads the keys one by one, because RocksDB's multiGet reports a corrupt key as absent. */
     private <E> BatchPage<E> getAll(
             ColumnFamily family,
             List<Bytes> keys,
@@ -117,24 +116,35 @@ final class KvReader implements CasEvaluator.CommittedState {
         return handle.use(store -> {
             Snapshot snapshot = store.snapshot();
             try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
-                List<E> found = new ArrayList<>();
-                long bytes = 0;
-                for (int i = 0; i < keys.size(); i++) {
-                    Bytes key = keys.get(i);
-                    byte[] stored = store.get(family, options, key.unsafeArray());
-                    if (stored != null) {
-                        bytes += key.size() + stored.length;
-                        if (bytes > maxBytes && !found.isEmpty()) {
-                            return new BatchPage<>(found, i);
-                        }
-                        found.add(decode.apply(key, stored));
-                    }
-                }
-                return new BatchPage<>(found, keys.size());
+                return getAll(store, options, family, keys, maxBytes, decode);
             } finally {
                 store.release(snapshot);
             }
         });
+    }
+
+    /** Reads the keys one by one, because RocksDB's multiGet reports a corrupt key as absent. */
+    static <E> BatchPage<E> getAll(
+            RocksStore store,
+            ReadOptions options,
+            ColumnFamily family,
+            List<Bytes> keys,
+            long maxBytes,
+            BiFunction<Bytes, byte[], E> decode) {
+        List<E> found = new ArrayList<>();
+        long bytes = 0;
+        for (int i = 0; i < keys.size(); i++) {
+            Bytes key = keys.get(i);
+            byte[] stored = store.get(family, options, key.unsafeArray());
+            if (stored != null) {
+                bytes += key.size() + stored.length;
+                if (bytes > maxBytes && !found.isEmpty()) {
+                    return new BatchPage<>(found, i);
+                }
+                found.add(decode.apply(key, stored));
+            }
+        }
+        return new BatchPage<>(found, keys.size());
     }
 
     ScanPage<RawEntry> scan(RangeScan scan) {
@@ -173,7 +183,7 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     /** Reads a page from a cursor and closes it. */
-    private static <E> ScanPage<E> scan(
+    static <E> ScanPage<E> scan(
             RangeCursor cursor,
             ColumnFamily family,
             RangeScan scan,
@@ -216,19 +226,22 @@ final class KvReader implements CasEvaluator.CommittedState {
             throw new IllegalArgumentException(
                     "count limit is " + limit + "; it must be at least 1");
         }
-        return handle.use(store -> {
-            long count = 0;
-            long skippedBytes = 0;
-            try (RangeCursor cursor = store.cursor(family, range, false)) {
-                for (; cursor.next(); count++) {
-                    if (count == limit || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
-                        return new CountPage(count, Bytes.wrap(cursor.key()));
-                    }
-                    skippedBytes += cursor.valueSize();
+        return handle.use(store -> count(store.cursor(family, range, false), limit));
+    }
+
+    /** Counts a page from a cursor and closes it. */
+    static CountPage count(RangeCursor cursor, int limit) {
+        long count = 0;
+        long skippedBytes = 0;
+        try (cursor) {
+            for (; cursor.next(); count++) {
+                if (count == limit || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
+                    return new CountPage(count, Bytes.wrap(cursor.key()));
                 }
+                skippedBytes += cursor.valueSize();
             }
-            return new CountPage(count, null);
-        });
+        }
+        return new CountPage(count, null);
     }
 
     long[] approximateSizesBytes(List<KeyRange> ranges) {
@@ -291,7 +304,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         return new RawEntry(key, Bytes.wrap(stored));
     }
 
-    private static CasEntry casEntry(Bytes key, byte[] stored) {
+    static CasEntry casEntry(Bytes key, byte[] stored) {
         CasValue decoded = CasRecord.decode(key, stored);
         return new CasEntry(key, decoded.version(), decoded.value(), decoded.expiry());
     }

@@ -159,6 +159,18 @@ public final class RocksHandle implements AutoCloseable {
         }
     }
 
+    /** Runs an action unless {@code store} has been closed. */
+    void runIfOpen(RocksStore store, Runnable action) {
+        lock.readLock().lock();
+        try {
+            if (database == store) {
+                action.run();
+            }
+        } finally {
+            lock.readLock().unlock();
+        }
+    }
+
     /** Waits for running flushes and compactions, and prevents new ones. */
     void pauseBackgroundWork() {
         use(open -> {

@@ -23,7 +23,9 @@ import org.rocksdb.RocksDBException;
  * time, except for {@link #cancel}.
  */
 public final class SpaceReclaimer implements AutoCloseable {
-    /** An older RocksDB snapshot belongs to an export or a checksum, not to a single read. */
+    /**
+     * An older RocksDB snapshot belongs to an export, a checksum or a pin, not to a single read.
+     */
     private static final long LONG_SNAPSHOT_SECONDS = 2;
 
     private final DataDirectory directory;

@@ -64,7 +64,7 @@ import org.rocksdb.WriteBatch;
  * DataCorruptionException} on a checksum mismatch, and {@link ReadFailedException} if the disk
  * cannot be read.
  */
-public final class StorageEngine implements AutoCloseable {
+public final class StorageEngine implements KvView, AutoCloseable {
     private final DataDirectory directory;
     private final RocksHandle rocks;
     private final RaftLogStore log;
@@ -312,12 +312,19 @@ public final class StorageEngine implements AutoCloseable {
         }
     }
 
+    /** Drains the write buffer and pins the current data. The caller must close the view. */
+    public PinnedView pin() {
+        return rocks.use(store -> new PinnedView(rocks, store));
+    }
+
     /** Returns the value of a raw key, or null if the key is absent. */
+    @Override
     public @Nullable Bytes get(Bytes key) {
         return reader.get(key);
     }
 
     /** Returns the version and value of a CAS key, or null if the key is absent. */
+    @Override
     public @Nullable CasValue getVersioned(Bytes key) {
         return reader.getVersioned(key);
     }
@@ -342,11 +349,13 @@ public final class StorageEngine implements AutoCloseable {
      * @param maxBytes the maximum size of the returned keys and values. The first entry found is
      *     returned even if it is larger
      */
+    @Override
     public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
         return reader.getAll(keys, maxBytes);
     }
 
     /** Reads CAS keys like {@link #getAll}. A version counts as 8 bytes. */
+    @Override
     public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
         return reader.getAllVersioned(keys, maxBytes);
     }
@@ -355,6 +364,7 @@ public final class StorageEngine implements AutoCloseable {
      * Reads one page of raw entries at a single point in time. A keys-only page also ends after it
      * has skipped 64 MiB of values, which bounds the work of one call.
      */
+    @Override
     public ScanPage<RawEntry> scan(RangeScan scan) {
         return reader.scan(scan);
     }
@@ -365,6 +375,7 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /** Reads one page of CAS entries like {@link #scan(RangeScan)}. */
+    @Override
     public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
         return reader.scanVersioned(scan);
     }
@@ -414,11 +425,13 @@ public final class StorageEngine implements AutoCloseable {
      *
      * @param limit at least 1
      */
+    @Override
     public CountPage count(KeyRange range, int limit) {
         return reader.count(ColumnFamily.RAW, range, limit);
     }
 
     /** Counts CAS keys like {@link #count}. */
+    @Override
     public CountPage countVersioned(KeyRange range, int limit) {
         return reader.count(ColumnFamily.CAS, range, limit);
     }

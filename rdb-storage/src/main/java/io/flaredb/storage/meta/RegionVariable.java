@@ -16,7 +16,10 @@ public enum RegionVariable {
     /** The sequence number of the last lease that the region granted. */
     LEASE_SEQUENCE(StateKey.Kind.LEASE_SEQUENCE),
     /** 1 if the replicas retain the region's changes for watchers. */
-    WATCHED(StateKey.Kind.WATCHED);
+    WATCHED(StateKey.Kind.WATCHED),
+
+    /** The timestamp of the last read snapshot. Later transactions must commit above it. */
+    CUT_TIMESTAMP(StateKey.Kind.CUT_TIMESTAMP);
 
     private final StateKey.Kind kind;
 

@@ -61,7 +61,9 @@ public record StateKey(RegionId region, Kind kind) {
         REGION_TIME(13),
         LEASE_SEQUENCE(14),
         WATCHED(15),
-        BOUNDS(16);
+        BOUNDS(16),
+        /** See {@link RegionVariable#CUT_TIMESTAMP}. */
+        CUT_TIMESTAMP(20);
 
         private final int code;
 

@@ -32,9 +32,11 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.view.SnapshotClient;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
+import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.client.transaction.Committed;
 import io.flaredb.client.transaction.Transaction;
@@ -83,6 +85,7 @@ public final class DefaultFlareDb implements FlareDb {
     private final Leases leases;
     private final RecipeClient recipes;
     private final Tso tso;
+    private final SnapshotClient snapshots;
     private final Cluster cluster;
     private final Auth auth;
 
@@ -127,33 +130,40 @@ public final class DefaultFlareDb implements FlareDb {
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
         KvSender kv = backend.kv();
         KvSender coordinationKv = backend.coordinationKv();
-        KvSender staleKv = kv.stale();
-        RawKv staleRaw =
-                new BlockingRawClient(
-                        new AsyncRawClient(staleKv.forBlockingCallers(), direct),
-                        new AsyncRawClient(staleKv, dispatching),
-                        executor,
-                        null);
+        Function<KvSender, RawKv> rawOver =
+                sender ->
+                        new BlockingRawClient(
+                                new AsyncRawClient(sender.forBlockingCallers(), direct),
+                                new AsyncRawClient(sender, dispatching),
+                                executor,
+                                null);
         this.raw =
                 new BlockingRawClient(
                         new AsyncRawClient(kv.forBlockingCallers(), direct),
                         new AsyncRawClient(kv, dispatching),
                         executor,
-                        staleRaw);
-        CasKv staleCas =
-                new BlockingCasClient(
-                        new AsyncCasClient(
-                                staleKv.forBlockingCallers(), kv, direct, retry, updates, executor),
-                        new AsyncCasClient(staleKv, kv, dispatching, retry, updates, executor),
-                        executor,
-                        null);
+                        rawOver.apply(kv.stale()));
+        Function<KvSender, CasKv> casOver =
+                sender ->
+                        new BlockingCasClient(
+                                new AsyncCasClient(
+                                        sender.forBlockingCallers(),
+                                        kv,
+                                        direct,
+                                        retry,
+                                        updates,
+                                        executor),
+                                new AsyncCasClient(
+                                        sender, kv, dispatching, retry, updates, executor),
+                                executor,
+                                null);
         this.cas =
                 new BlockingCasClient(
                         new AsyncCasClient(
                                 kv.forBlockingCallers(), kv, direct, retry, updates, executor),
                         new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
                         executor,
-                        staleCas);
+                        casOver.apply(kv.stale()));
         this.transactions =
                 new TransactionRunner(
                         backend,
@@ -219,6 +229,7 @@ public final class DefaultFlareDb implements FlareDb {
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
                         new AsyncTsoClient(backend, dispatching));
+        this.snapshots = new SnapshotClient(kv, direct, dispatching, casOver, rawOver);
         this.auth = new AuthClient(backend.auth(), direct);
         this.cluster = new ClusterAdmin(backend, direct);
     }
@@ -252,6 +263,16 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public Leases leases() {
         return leases;
+    }
+
+    @Override
+    public Snapshot snapshot(Duration lifetime) {
+        return snapshots.open(lifetime);
+    }
+
+    @Override
+    public CompletableFuture<Snapshot> snapshotAsync(Duration lifetime) {
+        return snapshots.openAsync(lifetime);
     }
 
     @Override

@@ -12,6 +12,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.typed.DecodingException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -34,6 +35,8 @@ public final class OperationRunner {
                     InvalidRequestException.class,
                     "invalid_request",
                     DecodingException.class,
+                    "invalid_request",
+                    SnapshotLostException.class,
                     "invalid_request",
                     LeaseEndedException.class,
                     "invalid_request",

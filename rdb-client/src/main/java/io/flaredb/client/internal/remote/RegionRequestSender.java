@@ -100,6 +100,18 @@ final class RegionRequestSender {
             Function<RegionRef, Q> request,
             BiFunction<RegionRef, R, D> decoder,
             RetryState state) {
+        PinSearch search = state.pinSearch();
+        if (search != null) {
+            return locator.replica(
+                            leader.region(),
+                            search.nextStore(
+                                    leader, store -> locator.isSuspect(store, leader.regionId())),
+                            state.deadline())
+                    .thenApply(Route::forStaleRead)
+                    .thenCompose(replica ->
+                            stores.attempt(
+                                    replica, method, request.apply(replica), decoder, state));
+        }
         Route route = staleReads ? locator.anyReplica(leader) : leader;
         return stores.attempt(route, method, request.apply(route), decoder, state);
     }

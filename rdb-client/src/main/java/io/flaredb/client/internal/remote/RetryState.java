@@ -7,6 +7,7 @@ import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.Route;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.kv.SnapshotNotFound;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -36,6 +37,7 @@ final class RetryState {
     private @Nullable Map<Long, String> failures; // by store ID; allocated on the first failure
     private @Nullable Set<Long> failedHandshakes; // store IDs; allocated on the first such failure
     private int timedOutAttempts;
+    private volatile @Nullable PinSearch pinSearch;
 
     @GuardedBy("this") // a superseded attempt can complete concurrently
     private int unresolvedAttempts;
@@ -79,6 +81,18 @@ final class RetryState {
 
     Deadline deadline() {
         return deadline;
+    }
+
+    /** Returns null unless a replica has reported that it lacks the requested snapshot. */
+    @Nullable PinSearch pinSearch() {
+        return pinSearch;
+    }
+
+    /** See {@link PinSearch#recordMissing}. */
+    boolean recordMissingSnapshot(Route route, SnapshotNotFound error) {
+        PinSearch search = Objects.requireNonNullElseGet(pinSearch, PinSearch::new);
+        pinSearch = search;
+        return search.recordMissing(route, error.getReason());
     }
 
     /**

@@ -15,6 +15,7 @@ import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.client.internal.transport.UnaryCall;
+import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -22,6 +23,7 @@ import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.SnapshotNotFound;
 import io.grpc.Status;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -471,6 +473,15 @@ final class StoreRpcClient {
                             null);
             // Not retried: a full disk is unlikely to recover within the timeout, and the caller
             // can react.
+            case SNAPSHOT_NOT_FOUND ->
+                    state.recordMissingSnapshot(route, error.getSnapshotNotFound())
+                            ? new SnapshotLostException(error.getSnapshotNotFound().getTimestamp())
+                            : retryable(
+                                    route,
+                                    "does not have the snapshot",
+                                    error.getSnapshotNotFound().getReason()
+                                            != SnapshotNotFound.Reason.REASON_BEHIND,
+                                    state);
             case STORE_NOT_WRITABLE ->
                     new RequestRejectedException(
                             route.store()

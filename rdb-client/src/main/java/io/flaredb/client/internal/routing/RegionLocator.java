@@ -333,6 +333,11 @@ public final class RegionLocator {
         }
     }
 
+    /** Returns whether a replica has failed recently. */
+    public boolean isSuspect(long storeId, long regionId) {
+        return health.isSuspect(storeId, regionId);
+    }
+
     private boolean isSuspect(Route route) {
         return health.isSuspect(route.storeId(), route.regionId());
     }

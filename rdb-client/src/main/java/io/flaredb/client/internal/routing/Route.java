@@ -39,7 +39,7 @@ public record Route(
     }
 
     /** Returns a copy that allows the store to serve a stale read from its replica. */
-    Route forStaleRead() {
+    public Route forStaleRead() {
         return new Route(
                 region, range, storeId, address, context.toBuilder().setStaleRead(true).build());
     }

@@ -13,6 +13,7 @@ import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.client.internal.view.PinnedSender;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.metrics.ClientMetrics;
@@ -73,6 +74,10 @@ public final class BackendClusterClient implements ClusterClient {
             Deadline deadline) {
         return detached(() -> {
             KvSender sender = senderFor(method, request, user);
+            long snapshot = method.context(request).getSnapshotTimestamp();
+            if (snapshot != 0) {
+                sender = new PinnedSender(sender, snapshot, () -> false);
+            }
             if (!user.getOnBehalfOf().isEmpty()) {
                 sender = new OnBehalfOfSender(user, sender);
             }

@@ -7,6 +7,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.SnapshotOpenRequest;
+import io.flaredb.proto.kv.SnapshotUpdateRequest;
 
 /**
  * Reads and replaces the fields that have the same name in all key-value requests, so that
@@ -16,6 +18,9 @@ final class RequestFields {
     private RequestFields() {}
 
     static Bytes key(Object request) {
+        if (request instanceof SnapshotOpenRequest || request instanceof SnapshotUpdateRequest) {
+            return Bytes.EMPTY; // the leader of the first region coordinates snapshots
+        }
         return KvMessageMapper.toBytes((ByteString) get(request, "key"));
     }
 

@@ -13,6 +13,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.command.SnapshotHandle;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RawEntry;
@@ -97,6 +98,8 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.ComputeHash(6));
         commands.add(new RaftCommand.RaiseVersionBase(7));
         commands.add(new RaftCommand.MarkWatched());
+        commands.add(new RaftCommand.Cut(7, List.of(new SnapshotHandle("alice", 1, 1_000, false))));
+        commands.add(new RaftCommand.UpdatePin(7, "alice", 1, true));
         commands.add(new RaftCommand.RenewVersions(List.of(key, value)));
         commands.add(new RaftCommand.ExpireAllSessions(8));
         commands.add(new RaftCommand.Stamped(10, new RaftCommand.Tick()));

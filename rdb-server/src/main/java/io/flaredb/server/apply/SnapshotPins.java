@@ -1,0 +1,164 @@
+package io.flaredb.server.apply;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.client.snapshot.Snapshot;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.SnapshotHandle;
+import io.flaredb.proto.kv.SnapshotNotFound;
+import io.flaredb.server.clock.RegionClock;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.PinnedView;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionVariable;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The read snapshots that one replica has pinned. They exist only in memory. Lifetimes are in
+ * region time, so a replica that applies an old cut does not extend it. Thread-safe.
+ */
+public final class SnapshotPins {
+    /** How long a user who is not an administrator can keep a full disk from being reclaimed. */
+    private static final long FULL_DISK_AGE_MILLIS = 60_000;
+
+    /** Exceeds the coordinator's limit, because a restarted coordinator has lost its count. */
+    private static final int MAX_PINS = 2 * SnapshotHandle.MAX_OPEN;
+
+    /**
+     * The data at a cut.
+     *
+     * @param timeMillis the region time of the cut
+     */
+    public record Pin(PinnedView view, long timeMillis, long epochVersion) {}
+
+    private record Claimed(Pin pin, Map<SnapshotHandle, Long> deadlines) {}
+
+    private final StorageEngine engine;
+    private final RegionId region;
+    private final RegionClock clock;
+
+    @GuardedBy("this")
+    private final Map<Long, Claimed> pins = new HashMap<>();
+
+    @GuardedBy("this")
+    private long firstTimestamp = Long.MAX_VALUE;
+
+    @GuardedBy("this")
+    private boolean closed;
+
+    public SnapshotPins(StorageEngine engine, RegionId region, RegionClock clock) {
+        this.engine = engine;
+        this.region = region;
+        this.clock = clock;
+    }
+
+    /** Executes the entry that the region has just applied. Apply thread only. */
+    void apply(RaftCommand.PinCommand command) {
+        ApplyState state = engine.applyState(region);
+        expire();
+        switch (command) {
+            case RaftCommand.Cut cut ->
+                    add(
+                            cut,
+                            new Pin(
+                                    engine.pin(),
+                                    state.regionTimeMillis(),
+                                    state.bounds().version()));
+            case RaftCommand.UpdatePin update -> update(update, state.regionTimeMillis());
+        }
+    }
+
+    private synchronized void add(RaftCommand.Cut cut, Pin pin) {
+        if (closed || pins.size() == MAX_PINS || pins.containsKey(cut.timestamp())) {
+            pin.view().close();
+            return;
+        }
+        Map<SnapshotHandle, Long> deadlines = new HashMap<>();
+        cut.handles()
+                .forEach(each -> deadlines.put(each, pin.timeMillis() + each.lifetimeMillis()));
+        pins.put(cut.timestamp(), new Claimed(pin, deadlines));
+        firstTimestamp = Math.min(firstTimestamp, cut.timestamp());
+    }
+
+    private synchronized void update(RaftCommand.UpdatePin update, long nowMillis) {
+        Claimed claimed = pins.get(update.timestamp());
+        if (claimed == null) {
+            return;
+        }
+        for (var entry : claimed.deadlines().entrySet()) {
+            SnapshotHandle handle = entry.getKey();
+            if (update.handleId() == 0 || handle.matches(update.owner(), update.handleId())) {
+                entry.setValue(update.release() ? 0 : nowMillis + handle.lifetimeMillis());
+            }
+        }
+        expire();
+    }
+
+    /** Removes the handles that have expired, and releases the pins that have none left. */
+    public void expire() {
+        expire(false);
+    }
+
+    /** Like {@link #expire()}, but a full disk also ends the older snapshots of ordinary users. */
+    public synchronized void expire(boolean diskFull) {
+        for (Iterator<Claimed> all = pins.values().iterator(); all.hasNext(); ) {
+            Claimed claimed = all.next();
+            long nowMillis = clock.nowMillis();
+            long ageMillis = nowMillis - claimed.pin().timeMillis();
+            claimed.deadlines().values().removeIf(deadline -> deadline <= nowMillis);
+            if (diskFull && ageMillis >= FULL_DISK_AGE_MILLIS) {
+                claimed.deadlines().keySet().removeIf(handle -> !handle.privileged());
+            }
+            if (claimed.deadlines().isEmpty() || ageMillis >= Snapshot.MAX_AGE.toMillis()) {
+                claimed.pin().view().close();
+                all.remove();
+            }
+        }
+    }
+
+    /** Returns the pin of a snapshot, or null if there is none. */
+    public synchronized @Nullable Pin find(long timestamp) {
+        Claimed claimed = pins.get(timestamp);
+        return claimed == null ? null : claimed.pin();
+    }
+
+    /** Returns whether a snapshot has this handle. */
+    public synchronized boolean hasHandle(long timestamp, String owner, long id) {
+        Claimed claimed = pins.get(timestamp);
+        return claimed != null
+                && claimed.deadlines().keySet().stream().anyMatch(each -> each.matches(owner, id));
+    }
+
+    /** Returns the handles of all snapshots. */
+    public synchronized List<SnapshotHandle> handles() {
+        return pins.values().stream().flatMap(each -> each.deadlines().keySet().stream()).toList();
+    }
+
+    /** Returns the timestamps of all snapshots. */
+    public synchronized List<Long> timestamps() {
+        return List.copyOf(pins.keySet());
+    }
+
+    /** Explains why this replica does not have a snapshot. */
+    public synchronized SnapshotNotFound.Reason whyMissing(long timestamp, boolean isLeader) {
+        if (timestamp > engine.applyState(region).variables().get(RegionVariable.CUT_TIMESTAMP)) {
+            return isLeader
+                    ? SnapshotNotFound.Reason.REASON_UNSPECIFIED
+                    : SnapshotNotFound.Reason.REASON_BEHIND;
+        }
+        return timestamp >= firstTimestamp
+                ? SnapshotNotFound.Reason.REASON_ENDED
+                : SnapshotNotFound.Reason.REASON_UNSPECIFIED;
+    }
+
+    /** Releases all pins, and ignores later cuts. */
+    public synchronized void close() {
+        closed = true;
+        pins.values().forEach(each -> each.pin().view().close());
+        pins.clear();
+    }
+}

@@ -1,0 +1,49 @@
+package io.flaredb.server.request;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.snapshot.SnapshotCoordinator;
+import io.flaredb.server.snapshot.SnapshotParticipant;
+import java.util.List;
+
+/**
+ * The entries of the snapshot RPCs in the table of {@link KvOperations}. Any user may open a
+ * snapshot, because each read is authorized separately.
+ */
+record SnapshotOperations(
+        SnapshotCoordinator coordinator, SnapshotParticipant participant, KvAuthorizer authorizer) {
+    void addTo(KvOperations table) {
+        table.register(
+                KvMethod.SNAPSHOT_OPEN,
+                (request, caller) ->
+                        new KvOperation.Delegated<>(() ->
+                                coordinator.open(
+                                        request,
+                                        caller.userName(),
+                                        isAdmin(KvMethod.SNAPSHOT_OPEN, caller))));
+        for (var method : List.of(KvMethod.SNAPSHOT_RENEW, KvMethod.SNAPSHOT_RELEASE)) {
+            boolean release = method == KvMethod.SNAPSHOT_RELEASE;
+            table.register(
+                    method,
+                    (request, caller) ->
+                            new KvOperation.Delegated<>(() ->
+                                    coordinator.update(
+                                            request,
+                                            caller.userName(),
+                                            isAdmin(method, caller),
+                                            release)));
+        }
+        table.register(
+                KvMethod.SNAPSHOT_STEP,
+                (request, caller) -> {
+                    authorizer.requireNode(KvMethod.SNAPSHOT_STEP, caller);
+                    KvRequestValidator.range(request.getKey(), ByteString.EMPTY);
+                    return new KvOperation.Delegated<>(() -> participant.execute(request));
+                });
+    }
+
+    private boolean isAdmin(KvMethod<?, ?> method, CallerIdentity caller) {
+        return authorizer.privilegesOf(method, caller).isClusterAdmin();
+    }
+}

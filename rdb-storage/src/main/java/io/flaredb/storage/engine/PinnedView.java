@@ -1,0 +1,145 @@
+package io.flaredb.storage.engine;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.BatchPage;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.CountPage;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.ScanPage;
+import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasRecord;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.rocks.RangeCursor;
+import io.flaredb.storage.rocks.RocksStore;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.rocksdb.ReadOptions;
+import org.rocksdb.Snapshot;
+
+/**
+ * The data of a store at one point in time, backed by a RocksDB snapshot. Later writes, range
+ * deletions and ingested files do not change it. Scans do not fill the block cache.
+ *
+ * <p>Thread-safe. A read that starts after {@link #close} may throw {@link ReleasedException}.
+ */
+public final class PinnedView implements KvView, AutoCloseable {
+    /** The view was closed, or RocksDB was reopened. */
+    public static final class ReleasedException extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        private ReleasedException() {
+            super("the pinned view was released");
+        }
+    }
+
+    private final RocksHandle handle;
+    private final RocksStore store;
+    private final Snapshot snapshot;
+    private final AtomicBoolean closed = new AtomicBoolean();
+    private final AtomicInteger references = new AtomicInteger(1); // the owner and each read
+
+    PinnedView(RocksHandle handle, RocksStore store) {
+        this.handle = handle;
+        this.store = store;
+        this.snapshot = store.snapshot();
+    }
+
+    @Override
+    public @Nullable Bytes get(Bytes key) {
+        byte[] stored = stored(ColumnFamily.RAW, key);
+        return stored == null ? null : Bytes.wrap(stored);
+    }
+
+    @Override
+    public @Nullable CasValue getVersioned(Bytes key) {
+        byte[] stored = stored(ColumnFamily.CAS, key);
+        return stored == null ? null : CasRecord.decode(key, stored);
+    }
+
+    @Override
+    public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
+        return read(options ->
+                KvReader.getAll(
+                        store, options, ColumnFamily.RAW, keys, maxBytes, KvReader::rawEntry));
+    }
+
+    @Override
+    public ScanPage<RawEntry> scan(RangeScan scan) {
+        return iterate(
+                ColumnFamily.RAW,
+                scan.range(),
+                scan.reverse(),
+                cursor -> KvReader.scan(cursor, ColumnFamily.RAW, scan, KvReader::rawEntry));
+    }
+
+    @Override
+    public CountPage count(KeyRange range, int limit) {
+        return iterate(ColumnFamily.RAW, range, false, cursor -> KvReader.count(cursor, limit));
+    }
+
+    @Override
+    public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
+        return read(options ->
+                KvReader.getAll(
+                        store, options, ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry));
+    }
+
+    @Override
+    public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
+        return iterate(
+                ColumnFamily.CAS,
+                scan.range(),
+                scan.reverse(),
+                cursor -> KvReader.scan(cursor, ColumnFamily.CAS, scan, KvReader::casEntry));
+    }
+
+    @Override
+    public CountPage countVersioned(KeyRange range, int limit) {
+        return iterate(ColumnFamily.CAS, range, false, cursor -> KvReader.count(cursor, limit));
+    }
+
+    private byte @Nullable [] stored(ColumnFamily family, Bytes key) {
+        return this.<byte @Nullable []>read(
+                options -> store.get(family, options, key.unsafeArray()));
+    }
+
+    private <T> T iterate(
+            ColumnFamily family, KeyRange range, boolean reverse, Function<RangeCursor, T> reader) {
+        return read(options ->
+                reader.apply(
+                        new RangeCursor(
+                                store, family, range, options.setFillCache(false), reverse)));
+    }
+
+    private <T extends @Nullable Object> T read(Function<ReadOptions, T> reader) {
+        return handle.<T>use(current -> {
+            if (current != store
+                    || references.getAndUpdate(count -> count == 0 ? 0 : count + 1) == 0) {
+                throw new ReleasedException();
+            }
+            try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
+                return reader.apply(options);
+            } finally {
+                dropReference();
+            }
+        });
+    }
+
+    private void dropReference() {
+        if (references.decrementAndGet() == 0) {
+            handle.runIfOpen(store, () -> store.release(snapshot));
+        }
+    }
+
+    /** Releases the data after the reads in flight, without waiting for them. Idempotent. */
+    @Override
+    public void close() {
+        if (closed.compareAndSet(false, true)) {
+            dropReference();
+        }
+    }
+}
