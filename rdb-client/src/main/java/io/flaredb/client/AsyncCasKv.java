@@ -46,7 +46,7 @@ public interface AsyncCasKv {
     /** Deletes all keys in a range. See {@link CasKv#deleteRange}. */
     CompletableFuture<Void> deleteRange(KeyRange range);
 
-    /** Atomically writes, deletes and checks keys of one region. See {@link CasKv#batch}. */
+    /** Atomically writes, deletes and checks several keys. See {@link CasKv#batch}. */
     CompletableFuture<CasBatchResult> batch(List<CasOperation> operations);
 
     /**

@@ -2,7 +2,6 @@ package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.admin.Cluster;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -95,15 +94,14 @@ public interface CasKv {
     void deleteRange(KeyRange range);
 
     /**
-     * Atomically writes, deletes and checks several keys of one region. If any key does not have
+     * Atomically writes, deletes and checks several keys in any regions. If any key does not have
      * its expected version, nothing changes.
      *
-     * <p>{@link Cluster#regions} returns the region boundaries. In a cluster with one region, and
-     * in an embedded store that created its own data directory, all keys are in the same region.
+     * <p>A batch within one region is one log entry. Across regions, it takes a two-phase commit.
      *
      * @param operations 1 to 1,000 operations on distinct keys, with at most 16 MiB of keys and
      *     values
-     * @throws InvalidRequestException if the batch exceeds a limit or spans regions
+     * @throws InvalidRequestException if the batch exceeds a limit
      */
     CasBatchResult batch(List<CasOperation> operations);
 

@@ -23,6 +23,14 @@ public enum FailPoint {
     APPLIED,
     /** After a batch of entries is applied, before the responses are sent. */
     RESPONDING,
+    /** After the coordinator of a transaction has received the vote of one region. */
+    TRANSACTION_PREPARED,
+    /** After a transaction has its timestamp, before its decision is proposed. */
+    TRANSACTION_DECIDING,
+    /** After the decision is applied, before the client or a participant learns it. */
+    TRANSACTION_DECIDED,
+    /** After all participants have applied a commit, before its record is deleted. */
+    TRANSACTION_FINISHED,
     /** Before the memtables are flushed. */
     FLUSHING,
     /** After the memtables are flushed. */

@@ -21,13 +21,11 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 import picocli.CommandLine.TypeConversionException;
 
-/**
- * Implements {@code flaredb cas batch}, an atomic compare-and-swap on several keys of one region.
- */
+/** Implements {@code flaredb cas batch}, an atomic compare-and-swap on several keys. */
 @Command(
         name = "batch",
         description =
-                "Atomically write, delete and check several keys of one region if all are at their"
+                "Atomically write, delete and check several keys if all are at their"
                         + " expected versions.",
         footer = {
             "%nPrints each key and its new version: puts first, then deletes, then checks.",

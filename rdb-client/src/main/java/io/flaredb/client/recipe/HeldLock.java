@@ -21,7 +21,7 @@ public interface HeldLock extends AutoCloseable {
 
     /**
      * Returns a check that makes a {@linkplain CasKv#batch batch} conflict unless this acquisition
-     * still holds the lock. The batch's keys must be in the same region as the lock.
+     * still holds the lock.
      */
     CasOperation guard();
 

@@ -69,7 +69,12 @@ class ReadmeIT {
 
     /** The first Java block is a template. Each later one is an example, followed by its output. */
     @ParameterizedTest
-    @ValueSource(strings = {"docs/how-to/recipes.md", "docs/how-to/typed.md"})
+    @ValueSource(
+            strings = {
+                "docs/how-to/recipes.md",
+                "docs/how-to/typed.md",
+                "docs/how-to/transactions.md"
+            })
     void guidePrintsDocumentedOutput(String document) throws IOException {
         List<Block> blocks = blocks(document);
         int template = indexOfJava(blocks);

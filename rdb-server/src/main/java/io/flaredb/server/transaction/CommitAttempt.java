@@ -12,6 +12,7 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.storage.FailPoint;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -83,6 +84,7 @@ final class CommitAttempt {
                     throw withoutEffect(Futures.unwrap(failure));
                 })
                 .thenCompose(result -> {
+                    FailPoint.TRANSACTION_DECIDING.reached();
                     decision = new Command.Decide(id, result, participants);
                     return writer.writeOnce(decision);
                 });
@@ -111,6 +113,7 @@ final class CommitAttempt {
 
     /** Prepares the next region, or returns the result to decide. */
     private CompletableFuture<CommandResult> onVote(Command.Prepare part, Vote vote) {
+        FailPoint.TRANSACTION_PREPARED.reached();
         if (!(vote.result() instanceof CommandResult.Prepared prepared)) {
             return CompletableFuture.completedFuture(vote.result());
         }
@@ -162,6 +165,7 @@ final class CommitAttempt {
     CompletableFuture<?> finish(TransactionRecovery recovery) {
         TransactionTable.State state = table.stateOf(id);
         if (state == TransactionTable.State.COMMITTED) {
+            FailPoint.TRANSACTION_DECIDED.reached();
             return recovery.finishCommit(Objects.requireNonNull(decision));
         }
         if (state == TransactionTable.State.ABSENT) {

@@ -9,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.micrometer.core.instrument.Counter;
 import java.util.ArrayList;
@@ -91,6 +92,7 @@ final class TransactionRecovery {
             for (Command.Decide commit : table.commits()) {
                 obsolete.remove(commit.id());
                 if (Futures.hasSucceeded(finishCommit(commit))) {
+                    FailPoint.TRANSACTION_FINISHED.reached();
                     finished.add(commit.id());
                 }
             }
