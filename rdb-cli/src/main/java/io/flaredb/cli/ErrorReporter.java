@@ -6,13 +6,7 @@ import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.JsonFormat;
-import io.flaredb.client.AccessDeniedException;
-import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.UnavailableException;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.rpc.CannotListenException;
 import io.flaredb.rpc.address.AdvertisedAddressException;
@@ -69,7 +63,7 @@ final class ErrorReporter {
     int execution(Throwable failure) {
         LoggerFactory.getLogger(ErrorReporter.class).debug("the command failed", failure);
         return switch (failure) {
-            case FlareDbException e -> report(exitCode(e), message(e));
+            case FlareDbException e -> report(ExitCode.of(e), message(e));
             case CommandException e when e.exitCode() == ExitCode.BROKEN_PIPE ->
                     e.exitCode().number(); // exit silently, as on SIGPIPE
             case CommandException e -> report(e.exitCode(), message(e));
@@ -92,17 +86,6 @@ final class ErrorReporter {
                                     + " with FLAREDB_JAVA_OPTS=-Xmx4g");
             // Unexpected, so the message includes the exception's class.
             default -> report(ExitCode.FAILED, "internal error: " + failure);
-        };
-    }
-
-    private static ExitCode exitCode(FlareDbException failure) {
-        return switch (failure) { // no default: each new exception type needs an exit code
-            case InvalidRequestException e -> ExitCode.USAGE;
-            case RequestRejectedException e -> ExitCode.FAILED;
-            case AccessDeniedException e -> ExitCode.ACCESS_DENIED;
-            case CorruptionException e -> ExitCode.FAILED;
-            case UnavailableException e -> ExitCode.UNAVAILABLE;
-            case OutcomeUnknownException e -> ExitCode.OUTCOME_UNKNOWN;
         };
     }
 

@@ -14,6 +14,8 @@ import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.PdCommand;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.dev.DevCommand;
+import io.flaredb.cli.export.ExportCommand;
+import io.flaredb.cli.export.ImportCommand;
 import io.flaredb.cli.kv.CasCommand;
 import io.flaredb.cli.kv.LeaseCommand;
 import io.flaredb.cli.kv.RawCommand;
@@ -54,6 +56,8 @@ final class Subcommands {
                     ElectCommand.class,
                     RegisterCommand.class,
                     TsoCommand.class,
+                    ExportCommand.class,
+                    ImportCommand.class,
                     StatusCommand.class,
                     HealthCommand.class,
                     StoreCommand.class,

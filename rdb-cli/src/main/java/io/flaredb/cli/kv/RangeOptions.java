@@ -10,7 +10,7 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** The options that select a key range: {@code --prefix}, {@code --from} and {@code --to}. */
-final class RangeOptions {
+public final class RangeOptions {
     @Spec(Spec.Target.MIXEE)
     private CommandSpec mixee;
 
@@ -43,7 +43,7 @@ final class RangeOptions {
     }
 
     /** Returns the selected range, which is the whole key space if no option is given. */
-    KeyRange toRange(ClientOptions options) {
+    public KeyRange toRange(ClientOptions options) {
         if (prefix != null) {
             if (from != null || to != null) {
                 throw new ParameterException(

@@ -19,7 +19,7 @@ import java.util.stream.Collectors;
  * --timeout} a second time. The methods throw {@link UnavailableException} if the write was not
  * applied and is now fenced, and {@link OutcomeUnknownException} if the resolution fails as well.
  */
-final class WriteOutcomeResolver {
+public final class WriteOutcomeResolver {
     private WriteOutcomeResolver() {}
 
     /**
@@ -27,7 +27,7 @@ final class WriteOutcomeResolver {
      *
      * @throws CommandException if the write was applied in only some of its regions
      */
-    static void write(Runnable write) {
+    public static void write(Runnable write) {
         try {
             write.run();
         } catch (OutcomeUnknownException unknown) {
@@ -71,7 +71,7 @@ final class WriteOutcomeResolver {
         }
     }
 
-    static CasBatchResult batch(Supplier<CasBatchResult> write) {
+    public static CasBatchResult batch(Supplier<CasBatchResult> write) {
         try {
             return write.get();
         } catch (OutcomeUnknownException unknown) {

@@ -1,5 +1,13 @@
 package io.flaredb.cli.output;
 
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+
 /**
  * The exit status of a command. Scripts depend on these numbers, so their meanings never change.
  */
@@ -43,5 +51,17 @@ public enum ExitCode {
     /** Returns the value of the {@code error} field in JSON error output. */
     public String jsonName() {
         return jsonName;
+    }
+
+    /** Returns the exit code for an error of the client. */
+    public static ExitCode of(FlareDbException failure) {
+        return switch (failure) { // no default: each new exception type needs an exit code
+            case InvalidRequestException e -> USAGE;
+            case RequestRejectedException e -> FAILED;
+            case AccessDeniedException e -> ACCESS_DENIED;
+            case CorruptionException e -> FAILED;
+            case UnavailableException e -> UNAVAILABLE;
+            case OutcomeUnknownException e -> OUTCOME_UNKNOWN;
+        };
     }
 }

@@ -21,6 +21,8 @@ public final class ProgressBar implements AutoCloseable {
     /** The total of an operation whose size is not known in advance. */
     public static final long UNKNOWN_TOTAL = -1;
 
+    private static final int STDOUT = 1;
+    private static final int STDERR = 2;
     private static final int WIDTH = 30;
     private static final int WIDTH_WITH_RATE = 20; // leaves the line within 80 columns
     private static final long REDRAW_NANOS = Duration.ofMillis(100).toNanos();
@@ -46,7 +48,7 @@ public final class ProgressBar implements AutoCloseable {
      * @param unit follows the numbers, for example "replicas moved"
      */
     public ProgressBar(PrintStream stream, String unit) {
-        this(stream, " " + unit, null, isStderrTerminal(), System::nanoTime);
+        this(stream, " " + unit, null, isTerminal(STDERR), System::nanoTime);
     }
 
     ProgressBar(
@@ -79,7 +81,7 @@ public final class ProgressBar implements AutoCloseable {
                 environment.err(),
                 unit,
                 amountFormat,
-                environment.ownsProcess() && isStderrTerminal(),
+                environment.ownsProcess() && isTerminal(STDERR),
                 System::nanoTime);
     }
 
@@ -94,6 +96,11 @@ public final class ProgressBar implements AutoCloseable {
                 "%.1f %ciB",
                 bytes / Math.pow(1024, power),
                 "KMGTPE".charAt(power - 1));
+    }
+
+    /** Returns whether the stdout of this process is a terminal. */
+    public static boolean isStdoutTerminal() {
+        return isTerminal(STDOUT);
     }
 
     /** Returns whether the bar is drawn on a terminal. */
@@ -188,9 +195,9 @@ public final class ProgressBar implements AutoCloseable {
 
     /** Asks Linux first, because {@link System#console} describes only stdin and stdout. */
     @SuppressWarnings("SystemConsoleNull") // null for a daemon or in a pipe
-    private static boolean isStderrTerminal() {
+    private static boolean isTerminal(int descriptor) {
         try {
-            return Files.readSymbolicLink(Path.of("/proc/self/fd/2"))
+            return Files.readSymbolicLink(Path.of("/proc/self/fd/" + descriptor))
                     .toString()
                     .matches("/dev/(pts/|tty).*");
         } catch (IOException notLinux) {

@@ -1,0 +1,140 @@
+package io.flaredb.cli.export;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.kv.RangeOptions;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.ProgressBar;
+import io.flaredb.cli.output.StdoutWriter;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.KeyValue;
+import io.flaredb.client.VersionedEntry;
+import java.io.BufferedOutputStream;
+import java.io.FileOutputStream;
+import java.io.FilterOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Optional;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Parameters;
+
+/** {@code flaredb export}: prints the keys of a snapshot as JSON Lines. */
+@Command(
+        name = "export",
+        description = "Print raw and CAS keys from one snapshot as JSON Lines.",
+        footer = {
+            "%nWithout a range, all keys are exported. Keys that belong to a lease are skipped.",
+            "%nExample: copy a prefix to another cluster",
+            "  flaredb export --prefix app/ | flaredb import --endpoints other:2379"
+        })
+public final class ExportCommand extends ClientCommand {
+    @Parameters(
+            paramLabel = "FILE",
+            arity = "0..1",
+            description =
+                    "The file to create; it must not exist. Default: stdout, also written as -.")
+    private String file = "-";
+
+    @Mixin private RangeOptions rangeOptions;
+
+    private long exported;
+    private long skipped;
+
+    @Override
+    protected ExitCode run(FlareDb db, Output output) {
+        KeyRange range = rangeOptions.toRange(options);
+        try {
+            if (file.equals("-")) {
+                export(db, range, new CheckedStdout(options.environment().out()));
+            } else {
+                exportToFile(db, range, Path.of(file));
+                if (output.isJson()) {
+                    output.json(Map.of("exported", exported));
+                } else {
+                    output.line("entries exported: " + exported);
+                }
+            }
+        } catch (IOException e) {
+            throw new CommandException(ExitCode.FAILED, "cannot write " + file + ": " + e);
+        }
+        if (skipped > 0) {
+            output.diagnostic("keys skipped because they belong to a lease: " + skipped);
+        }
+        return ExitCode.OK;
+    }
+
+    /** The file gets its name last, so that an interrupted export does not look complete. */
+    private void exportToFile(FlareDb db, KeyRange range, Path target) throws IOException {
+        if (Files.exists(target)) {
+            throw new CommandException(
+                    ExitCode.USAGE, target + " already exists; delete it or choose another name");
+        }
+        Path directory = target.toAbsolutePath().getParent();
+        if (directory == null || !Files.isDirectory(directory)) {
+            throw new CommandException(
+                    ExitCode.USAGE, "the directory " + directory + " does not exist");
+        }
+        Path partial = Files.createTempFile(directory, "export-", ".partial");
+        partial.toFile().deleteOnExit(); // for Ctrl-C
+        try (FileOutputStream out = new FileOutputStream(partial.toFile())) {
+            export(db, range, out);
+            out.getFD().sync();
+            Files.move(partial, target);
+        } finally {
+            Files.deleteIfExists(partial);
+        }
+    }
+
+    private void export(FlareDb db, KeyRange range, OutputStream destination) throws IOException {
+        OutputStream out = new BufferedOutputStream(destination, 64 * 1024);
+        try (ProgressBar bar = ProgressBar.ofKeys(options.environment())) {
+            // The bar would garble entries that are printed to the same terminal.
+            boolean showsBar =
+                    bar.isOnTerminal() && !(file.equals("-") && ProgressBar.isStdoutTerminal());
+            long total = showsBar ? db.raw().count(range) + db.cas().count(range) : 0;
+            Runnable progress = showsBar ? () -> bar.update(exported + skipped, total) : () -> {};
+            for (KeyValue entry : db.raw().scan(range)) {
+                write(new ExportEntry(false, entry.key(), entry.value(), Optional.empty()), out);
+                progress.run();
+            }
+            for (VersionedEntry entry : db.cas().scan(range)) {
+                if (entry.lease().isPresent()) {
+                    skipped++; // without its lease, a lock would be held forever
+                } else {
+                    write(new ExportEntry(true, entry.key(), entry.value(), entry.ttl()), out);
+                }
+                progress.run();
+            }
+        }
+        out.flush();
+    }
+
+    private void write(ExportEntry entry, OutputStream out) throws IOException {
+        out.write((entry.toJson() + '\n').getBytes(UTF_8));
+        exported++;
+    }
+
+    /** Ends the export at the first failed write, which a print stream would ignore. */
+    private static final class CheckedStdout extends FilterOutputStream {
+        private final StdoutWriter stdout;
+
+        CheckedStdout(StdoutWriter stdout) {
+            super(stdout);
+            this.stdout = stdout;
+        }
+
+        @Override
+        public void write(byte[] bytes, int offset, int length) {
+            stdout.write(bytes, offset, length);
+            stdout.finish();
+        }
+    }
+}

@@ -1,0 +1,84 @@
+package io.flaredb.cli.export;
+
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.ProgressBar;
+import io.flaredb.client.FlareDb;
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
+
+/** {@code flaredb import}: writes the keys of a JSON Lines stream. */
+@Command(
+        name = "import",
+        description = "Write keys from JSON Lines, as printed by export.",
+        footer = {
+            "%nExisting keys are overwritten, and CAS keys get new versions. The import is not",
+                    "atomic: whatever the exit code, an error says which lines were imported.",
+            "%nExample line:",
+                    "  {\"space\":\"cas\",\"key\":\"a\",\"value\":\"1\",\"ttl_ms\":60000}"
+        })
+public final class ImportCommand extends ClientCommand {
+    @Parameters(
+            paramLabel = "FILE",
+            arity = "0..1",
+            description = "The file to read. Default: stdin, also written as -.")
+    private String file = "-";
+
+    @Override
+    protected Duration defaultTimeout() {
+        return Duration.ofSeconds(30);
+    }
+
+    @Override
+    protected ExitCode run(FlareDb db, Output output) {
+        long entries =
+                file.equals("-")
+                        ? importAll(db, options.environment().in(), ProgressBar.UNKNOWN_TOTAL)
+                        : importFile(db);
+        if (output.isJson()) {
+            output.json(Map.of("imported", entries));
+        } else {
+            output.line("entries imported: " + entries);
+        }
+        return ExitCode.OK;
+    }
+
+    private long importFile(FlareDb db) {
+        try (InputStream in = new FileInputStream(file)) {
+            Path path = Path.of(file);
+            return importAll(
+                    db,
+                    in,
+                    Files.isRegularFile(path) ? Files.size(path) : ProgressBar.UNKNOWN_TOTAL);
+        } catch (IOException e) {
+            throw new CommandException(ExitCode.FAILED, "cannot read " + e.getMessage());
+        }
+    }
+
+    private long importAll(FlareDb db, InputStream in, long totalBytes) {
+        BoundedLineReader lines = new BoundedLineReader(in);
+        ImportPipeline pipeline = new ImportPipeline(db);
+        try (ProgressBar bar = ProgressBar.ofBytes(options.environment())) {
+            for (byte[] line = lines.next(); line != null; line = lines.next()) {
+                pipeline.add(ExportEntry.parse(line), lines.lineNumber());
+                bar.update(lines.bytesRead(), totalBytes);
+            }
+            return pipeline.finish();
+        } catch (IOException | IllegalArgumentException e) {
+            pipeline.finish();
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    "line %d: %s (%s)"
+                            .formatted(lines.lineNumber(), e.getMessage(), pipeline.progress()));
+        }
+    }
+}

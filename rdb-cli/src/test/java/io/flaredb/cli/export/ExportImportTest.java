@@ -1,0 +1,204 @@
+package io.flaredb.cli.export;
+
+import static io.flaredb.bytes.Bytes.utf8;
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.cli.CliRun;
+import io.flaredb.cli.InProcessDaemon;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.KeyValue;
+import io.flaredb.client.VersionedValue;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+@SuppressWarnings("NullAway.Init")
+class ExportImportTest {
+    @TempDir private static Path directory;
+    private static InProcessDaemon dev;
+    private static FlareDb db;
+
+    @BeforeAll
+    static void startDev() {
+        dev =
+                InProcessDaemon.start(
+                        "dev",
+                        "--data-dir=" + directory.resolve("data"),
+                        "--pd-addr=127.0.0.1:0",
+                        "--addr=127.0.0.1:0",
+                        "--initial-regions=m");
+        db =
+                FlareDb.connect(
+                        dev.ready("pd"),
+                        FlareDbOptions.defaults().withTimeout(InProcessDaemon.DEADLINE));
+    }
+
+    @AfterAll
+    static void stopDev() throws Exception {
+        db.close();
+        dev.close();
+    }
+
+    @BeforeEach
+    void deleteAllKeys() {
+        db.raw().deleteRange(KeyRange.ALL);
+        db.cas().deleteRange(KeyRange.ALL);
+    }
+
+    @Test
+    void exportsAPrefixAsTextOrBase64AndSkipsLeasedKeys() {
+        db.raw().put(utf8("a/1"), utf8("grüß <\"x\">\n"));
+        db.cas().put(utf8("a/\0"), Bytes.wrap(new byte[] {-1}));
+        db.cas().put(utf8("b"), utf8("other"));
+        run(
+                "",
+                "cas",
+                "put",
+                "a/lock",
+                "x",
+                "--expect=0",
+                "--lease",
+                run("", "lease", "grant", "--ttl=1h").out().strip());
+        CliRun run = run("", "export", "--prefix=a/");
+        assertThat(run.out())
+                .isEqualTo(
+                        """
+                        {"space":"raw","key":"a/1","value":"grüß <\\"x\\">\\n"}
+                        {"space":"cas","key_base64":"YS8A","value_base64":"/w=="}
+                        """);
+        assertThat(run.err()).contains("belong to a lease: 1");
+    }
+
+    @Test
+    void restoresBinaryValuesAndTtlsAcrossRegionsWithNewVersions() {
+        byte[] largest = new byte[SizeLimits.MAX_VALUE_BYTES];
+        new Random(1).nextBytes(largest);
+        db.raw().put(utf8("a"), Bytes.wrap(largest));
+        long version = db.cas().put(utf8("a"), Bytes.EMPTY, Expiry.after(Duration.ofHours(1)));
+        db.cas().put(utf8("z"), utf8("permanent"));
+        String file = directory.resolve("all.jsonl").toString();
+        assertThat(run("", "export", file)).isEqualTo(new CliRun(0, "entries exported: 3\n", ""));
+        deleteAllKeys();
+        db.cas().put(utf8("z"), utf8("newer"), Expiry.after(Duration.ofHours(1)));
+        assertThat(run("", "export", file).err()).contains("already exists");
+
+        assertThat(run("", "import", file)).isEqualTo(new CliRun(0, "entries imported: 3\n", ""));
+
+        assertThat(db.raw().get(utf8("a"))).contains(Bytes.wrap(largest));
+        VersionedValue expiring = db.cas().get(utf8("a")).orElseThrow();
+        assertThat(expiring.version()).isGreaterThan(version);
+        assertThat(expiring.ttl().orElseThrow())
+                .isBetween(Duration.ofMinutes(50), Duration.ofHours(1));
+        VersionedValue permanent = db.cas().get(utf8("z")).orElseThrow();
+        assertThat(permanent.value()).isEqualTo(utf8("permanent"));
+        assertThat(permanent.ttl()).isEmpty();
+    }
+
+    @Test
+    void laterLineWinsWithinABatchAndAcrossBatches() {
+        // The first batch writes its raw keys first, so the short second batch could overtake it.
+        String filler =
+                IntStream.range(1, 1_000)
+                        .mapToObj(i -> line("raw", "k" + i, ""))
+                        .collect(Collectors.joining());
+        String input =
+                line("cas", "a", "1")
+                        + filler
+                        + line("cas", "a", "2")
+                        + line("cas", "a", "3").strip();
+        assertThat(run(input, "import", "-o", "json").out()).isEqualTo("{\"imported\":1002}\n");
+        assertThat(db.cas().get(utf8("a")).orElseThrow().value()).isEqualTo(utf8("3"));
+        assertThat(db.raw().count(KeyRange.ALL)).isEqualTo(999);
+    }
+
+    @Test
+    void importsExactlyTheLinesBeforeABadOne() {
+        CliRun run =
+                run(line("raw", "a", "1") + "\r\n{\"space\n" + line("raw", "b", "2"), "import");
+        assertThat(run.exitCode()).isEqualTo(1);
+        assertThat(run.err())
+                .contains("line 3: invalid JSON", "everything up to line 1 was imported");
+        assertThat(db.raw().scan(KeyRange.ALL)).map(KeyValue::key).containsExactly(utf8("a"));
+    }
+
+    @Test
+    void namesTheLinesOfAFailedBatch() {
+        try (FlareDb unreachable =
+                FlareDb.connect(
+                        "127.0.0.1:1",
+                        FlareDbOptions.defaults().withTimeout(Duration.ofMillis(50)))) {
+            ImportPipeline pipeline = new ImportPipeline(unreachable);
+            pipeline.add(new ExportEntry(true, utf8("a"), Bytes.EMPTY, Optional.empty()), 7);
+            assertThatThrownBy(pipeline::finish)
+                    .isInstanceOf(CommandException.class)
+                    .hasMessageContaining("lines 1 to 7 may be partly imported");
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            textBlock =
+                    """
+                    [] | invalid JSON
+                    {"space":"raw","key":"a","value":""} {} | invalid JSON
+                    {"key":"a","value":""} | space is missing
+                    {"space":"raw","key":"","value":""} | key is empty
+                    {"space":"raw","key":"a"} | one of value and value_base64
+                    {"space":"raw","key":"a","key_base64":"YQ=="} | one of key and key_base64
+                    {"space":"raw","key_base64":"!"} | key_base64 is not valid base64
+                    {"space":"raw","key":"\\ud800"} | invalid JSON
+                    {"space":"raw","key":"ÿ"} | invalid UTF-8
+                    {"key":"a","key":"b"} | key occurs twice
+                    {"value":{}} | value must be a JSON string
+                    {"ttl":1} | unknown field "ttl"
+                    {"space":"raw","key":"a","value":"","ttl_ms":1} | a raw key cannot have ttl_ms
+                    {"space":"cas","key":"a","value":"","ttl_ms":0} | TTL is 0 ms
+                    {"space":"cas","key":"a","value":"","ttl_ms":1.5} | must be an integer
+                    """)
+    void explainsWhyALineIsInvalid(String line, String message) {
+        assertThatThrownBy(() -> ExportEntry.parse(line.getBytes(StandardCharsets.ISO_8859_1)))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining(message);
+    }
+
+    @Test
+    void rejectsAnEndlessLine() {
+        assertThat(run("", "import", "/dev/zero").err())
+                .contains("line 1: the line exceeds", "nothing was imported");
+    }
+
+    private static String line(String space, String key, String value) {
+        return "{\"space\":\"%s\",\"key\":\"%s\",\"value\":\"%s\"}\n".formatted(space, key, value);
+    }
+
+    private static CliRun run(String stdin, String... args) {
+        return CliRun.flaredb(Map.of(), stdin.getBytes(UTF_8), withOptions(args));
+    }
+
+    private static String[] withOptions(String... args) {
+        return Stream.concat(Stream.of(args), Stream.of("--pd", dev.ready("pd"), "--timeout=1m"))
+                .toArray(String[]::new);
+    }
+}
