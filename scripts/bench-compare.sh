@@ -14,7 +14,8 @@
 #   --in-flight LIST   concurrency levels (1,64,256)
 #   --nodes N          servers per system (1)
 #   --workloads LIST   workloads to run, in order (get,put,cas); FlareDB and etcd also support
-#                      watch-latency (1,000 writes per second), watch-fanout (1,000 watchers) and lock
+#                      watch-latency (1,000 writes per second), watch-fanout (1,000 watchers), lock
+#                      and transfer (transactions on two of --keys accounts)
 #   --systems LIST     any of flaredb, etcd, zookeeper, redis, redis-merged, rheakv and bare-raft;
 #                      even rounds reverse the order (all)
 #   --regions LIST     also measure FlareDB with these region counts, for example 4,16,64

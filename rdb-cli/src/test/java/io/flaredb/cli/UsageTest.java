@@ -140,7 +140,7 @@ region transfer-leader 2 --to x        | '--to': 'x' is not an integer between 0
 region add-peer 2                      | missing required option: '--store=STORE'
 region remove-peer 2                   | missing required option: '--store=STORE'
 bench                                  | missing command; expected one of run, tso, expiry, leases, baselines
-bench run --workload putt              | 'putt' is not one of put, get, get-stale, cas, cas-contended, scan, mixed, tso, watch-latency, watch-fanout, lock
+bench run --workload putt              | 'putt' is not one of put, get, get-stale, cas, cas-contended, scan, mixed, tso, watch-latency, watch-fanout, lock, transfer
 bench run --workload put,get-stale,put | --workload contains a duplicate: [put, get-stale, put]
 bench run --in-flight 64,1,64          | --in-flight contains a duplicate: [64, 1, 64]
 bench baselines --in-flight 64,64       | --in-flight contains a duplicate: [64, 64]

@@ -56,7 +56,7 @@ final class BenchRunCommand extends ClientCommand {
             completionCandidates = BenchConverters.Workloads.class,
             description =
                     "Comma-separated workloads: put, get, get-stale, cas, cas-contended, scan,"
-                            + " mixed, tso, watch-latency, watch-fanout or lock. Default: put,get,cas.")
+                            + " mixed, tso, watch-latency, watch-fanout, lock or transfer. Default: put,get,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Mixin private BenchLoadOptions load;

@@ -79,6 +79,16 @@ public record DataSet(int keys, int contendedKeys, int valueBytes, long seed, in
         return withIndex(KEY, index);
     }
 
+    /** Returns an account for {@link Workload#TRANSFER}, in the same region as {@link #key}. */
+    public static Bytes account(int index) {
+        return Bytes.utf8(key(index).utf8() + "-account");
+    }
+
+    /** Adds to the value of an account, which is a decimal number. */
+    public static Bytes addToBalance(Bytes balance, long amount) {
+        return Bytes.utf8(Long.toString(Long.parseLong(balance.utf8()) + amount));
+    }
+
     /** Returns the 16-byte key with this index for {@link Workload#CAS_CONTENDED}. */
     public static Bytes contendedKey(int index) {
         return withIndex(CONTENDED_KEY, index);

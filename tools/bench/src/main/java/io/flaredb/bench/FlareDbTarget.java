@@ -9,6 +9,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.client.tso.AsyncTso;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
@@ -89,6 +90,18 @@ public final class FlareDbTarget implements Target {
     @Override
     public CompletableFuture<Integer> scan(Bytes startInclusive, int limit) {
         return raw.scan(new KeyRange(startInclusive, Bytes.EMPTY), limit).thenApply(List::size);
+    }
+
+    @Override
+    public CompletableFuture<?> transfer(Bytes from, Bytes to) {
+        return db.transactionAsync(
+                tx -> CompletableFuture.allOf(add(tx, from, -1), add(tx, to, 1)));
+    }
+
+    private static CompletableFuture<Void> add(AsyncTransaction tx, Bytes account, long amount) {
+        return tx.get(account)
+                .thenAccept(found ->
+                        tx.put(account, DataSet.addToBalance(found.orElseThrow().value(), amount)));
     }
 
     @Override

@@ -81,6 +81,14 @@ public interface Target extends AutoCloseable {
         return unsupported();
     }
 
+    /**
+     * Atomically moves 1 between two CAS keys that hold decimal numbers. Reads both keys
+     * concurrently, and retries after a conflict.
+     */
+    default CompletableFuture<?> transfer(Bytes from, Bytes to) {
+        return unsupported();
+    }
+
     /** Allocates one timestamp. */
     default CompletableFuture<Long> timestamp() {
         return unsupported();

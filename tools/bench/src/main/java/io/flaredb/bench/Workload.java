@@ -28,5 +28,7 @@ public enum Workload {
      */
     WATCH_FANOUT,
     /** Acquires and releases one lock. Each operation in flight is a separate contender. */
-    LOCK
+    LOCK,
+    /** Reads two random accounts and writes both in a transaction, including its retries. */
+    TRANSFER
 }

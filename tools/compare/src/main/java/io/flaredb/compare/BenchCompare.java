@@ -92,8 +92,8 @@ final class BenchCompare implements Callable<Integer> {
             split = ",",
             defaultValue = "get,put,cas",
             description =
-                    "Workloads to run, in order: get, put, cas, watch-latency, watch-fanout"
-                            + " or lock. Default: get,put,cas.")
+                    "Workloads to run, in order: get, put, cas, watch-latency, watch-fanout,"
+                            + " lock or transfer. Default: get,put,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Option(

@@ -47,7 +47,8 @@ record Plan(
                     Workload.CAS,
                     Workload.WATCH_LATENCY,
                     Workload.WATCH_FANOUT,
-                    Workload.LOCK);
+                    Workload.LOCK,
+                    Workload.TRANSFER);
 
     Plan {
         if (rounds < 1 || nodes < 1 || nodes > 7 || valueBytes < 1) {
@@ -71,7 +72,7 @@ record Plan(
         }
         if (!SUPPORTED_WORKLOADS.containsAll(workloads)) {
             throw new IllegalArgumentException(
-                    "--workloads must contain only put, get, cas, watch-latency, watch-fanout and lock");
+                    "--workloads must contain only put, get, cas, watch-latency, watch-fanout, lock and transfer");
         }
         int highest = inFlight.stream().mapToInt(Integer::intValue).max().orElse(0);
         int limit = Math.min(keys, MAX_IN_FLIGHT);

@@ -39,7 +39,7 @@ final class CoordinationLoad implements AutoCloseable {
                     contenders.add(clients.get(i % clients.size()).contender(LOCK));
                 }
             }
-            case PUT, GET, GET_STALE, CAS, CAS_CONTENDED, SCAN, MIXED, TSO -> {}
+            case PUT, GET, GET_STALE, CAS, CAS_CONTENDED, SCAN, MIXED, TSO, TRANSFER -> {}
         }
     }
 

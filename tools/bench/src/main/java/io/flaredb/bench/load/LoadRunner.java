@@ -63,6 +63,9 @@ public final class LoadRunner {
                     "in-flight is %d; it must not exceed the key count, %d"
                             .formatted(options.inFlight(), set.keys()));
         }
+        if (workload == Workload.TRANSFER && set.keys() < 2) {
+            throw new IllegalArgumentException("key count is 1; transfers need at least 2");
+        }
         progress.preparing(workload);
         preloader.prepare(workload, progress);
         Measurement measurement = new Measurement(clients.size());

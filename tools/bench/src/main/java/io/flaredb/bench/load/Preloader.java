@@ -29,6 +29,7 @@ final class Preloader {
     private final KeySpace space;
     private final int batchKeys;
     private boolean rawKeysWritten;
+    private boolean accountsCreated;
 
     Preloader(Target target, KeySpace space, DataSet set) {
         this.target = target;
@@ -41,6 +42,7 @@ final class Preloader {
         switch (workload) {
             case PUT, GET, GET_STALE, SCAN -> loadRawKeys(written);
             case CAS -> loadVersions(written);
+            case TRANSFER -> createAccounts(written);
             case MIXED -> {
                 loadRawKeys(written);
                 loadVersions(written);
@@ -60,6 +62,20 @@ final class Preloader {
                         return batch(number);
                     });
             rawKeysWritten = true;
+        }
+    }
+
+    /** Accounts of an earlier run keep their balances. */
+    private void createAccounts(IntConsumer written) throws InterruptedException {
+        if (!accountsCreated) {
+            runSteps(
+                    space.keys(),
+                    SWAPS_IN_FLIGHT,
+                    account -> {
+                        written.accept(account);
+                        return target.swap(DataSet.account(account), 0, Bytes.utf8("0"));
+                    });
+            accountsCreated = true;
         }
     }
 

@@ -79,6 +79,7 @@ final class Slot {
             case CAS -> swap();
             case CAS_CONTENDED -> contendedSwap();
             case SCAN -> scan();
+            case TRANSFER -> transfer();
             case MIXED -> mixed();
             case TSO -> target.timestamp().thenApply(timestamp -> OperationResult.DONE);
             case WATCH_LATENCY, WATCH_FANOUT ->
@@ -141,6 +142,13 @@ final class Slot {
         return target.version(key)
                 .thenCompose(version -> target.swap(key, version, value))
                 .thenApply(Slot::swapped);
+    }
+
+    private CompletableFuture<OperationResult> transfer() {
+        int from = random.nextInt(space.keys());
+        int to = (from + random.nextInt(1, space.keys())) % space.keys();
+        return target.transfer(DataSet.account(from), DataSet.account(to))
+                .thenApply(done -> OperationResult.DONE);
     }
 
     private static OperationResult swapped(OptionalLong version) {

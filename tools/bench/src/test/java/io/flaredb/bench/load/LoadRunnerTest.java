@@ -83,6 +83,21 @@ class LoadRunnerTest {
     }
 
     @Test
+    void transfersChangeBalancesButNotTheirTotal() throws Exception {
+        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
+            new LoadRunner(new FlareDbTarget(db), SET)
+                    .run(closedLoop(Workload.TRANSFER, 16), ProgressListener.NONE);
+
+            var balances =
+                    db.cas().scan(KeyRange.ALL, SET.keys()).stream()
+                            .mapToLong(entry -> Long.parseLong(entry.value().utf8()))
+                            .summaryStatistics();
+            assertThat(balances.getMax()).isPositive();
+            assertThat(balances.getSum()).isZero();
+        }
+    }
+
+    @Test
     void countsEmptyValueAsFailure() throws Exception {
         try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
             LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);

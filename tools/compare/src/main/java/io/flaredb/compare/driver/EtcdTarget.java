@@ -2,10 +2,12 @@ package io.flaredb.compare.driver;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bench.DataSet;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.compare.etcd.proto.Compare;
 import io.flaredb.compare.etcd.proto.KVGrpc;
 import io.flaredb.compare.etcd.proto.KVGrpc.KVStub;
+import io.flaredb.compare.etcd.proto.KeyValue;
 import io.flaredb.compare.etcd.proto.LeaseGrantRequest;
 import io.flaredb.compare.etcd.proto.LeaseGrpc;
 import io.flaredb.compare.etcd.proto.LeaseRevokeRequest;
@@ -85,23 +87,53 @@ final class EtcdTarget extends ComparedTarget {
 
     @Override
     public CompletableFuture<OptionalLong> swap(Bytes key, long expectedVersion, Bytes value) {
-        byte[] name = versioned(key);
-        TxnRequest request =
-                TxnRequest.newBuilder()
-                        .addCompare(
-                                Compare.newBuilder()
-                                        .setResult(Compare.CompareResult.EQUAL)
-                                        .setTarget(Compare.CompareTarget.MOD)
-                                        .setKey(bytes(name))
-                                        .setModRevision(expectedVersion))
-                        .addSuccess(RequestOp.newBuilder().setRequestPut(put(name, value)))
-                        .build();
+        TxnRequest.Builder request = TxnRequest.newBuilder();
+        addSwap(request, versioned(key), expectedVersion, value);
+        return txn(request)
+                .thenApply(done ->
+                        done.getSucceeded()
+                                ? OptionalLong.of(done.getHeader().getRevision())
+                                : OptionalLong.empty());
+    }
+
+    @Override
+    public CompletableFuture<?> transfer(Bytes from, Bytes to) {
+        return range(versioned(from))
+                .thenCombine(
+                        range(versioned(to)),
+                        (source, destination) -> {
+                            TxnRequest.Builder request = TxnRequest.newBuilder();
+                            addToBalance(request, source.getKvs(0), -1);
+                            addToBalance(request, destination.getKvs(0), 1);
+                            return request;
+                        })
+                .thenCompose(this::txn)
+                .thenCompose(done ->
+                        done.getSucceeded()
+                                ? CompletableFuture.completedFuture(true)
+                                : transfer(from, to).thenApply(_ -> true));
+    }
+
+    private static void addToBalance(TxnRequest.Builder request, KeyValue account, long amount) {
+        Bytes balance = DataSet.addToBalance(Bytes.wrap(account.getValue().toByteArray()), amount);
+        addSwap(request, account.getKey().toByteArray(), account.getModRevision(), balance);
+    }
+
+    private static void addSwap(
+            TxnRequest.Builder request, byte[] name, long revision, Bytes value) {
+        request.addCompare(
+                        Compare.newBuilder()
+                                .setResult(Compare.CompareResult.EQUAL)
+                                .setTarget(Compare.CompareTarget.MOD)
+                                .setKey(bytes(name))
+                                .setModRevision(revision))
+                .addSuccess(RequestOp.newBuilder().setRequestPut(put(name, value)));
+    }
+
+    private CompletableFuture<TxnResponse> txn(TxnRequest.Builder request) {
         FutureObserver<TxnResponse> observer = new FutureObserver<>();
-        kv.txn(request, observer);
-        return observer.future.thenApply(done ->
-                done.getSucceeded()
-                        ? OptionalLong.of(done.getHeader().getRevision())
-                        : OptionalLong.empty());
+        kv.txn(request.build(), observer);
+        return observer.future;
     }
 
     @Override

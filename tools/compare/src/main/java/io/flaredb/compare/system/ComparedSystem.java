@@ -12,9 +12,11 @@ import java.util.Set;
  * A system under comparison. It starts its servers and supplies the command for its client process.
  */
 public interface ComparedSystem {
-    /** The workloads that need watches or locks, which only some drivers implement. */
+    /**
+     * The workloads that need watches, locks or transactions, which only some drivers implement.
+     */
     Set<Workload> COORDINATION =
-            Set.of(Workload.WATCH_LATENCY, Workload.WATCH_FANOUT, Workload.LOCK);
+            Set.of(Workload.WATCH_LATENCY, Workload.WATCH_FANOUT, Workload.LOCK, Workload.TRANSFER);
 
     /** Returns the name used in reports and in {@code --systems}. */
     String name();
@@ -34,7 +36,15 @@ public interface ComparedSystem {
     default boolean supports(Workload workload) {
         return switch (workload) {
             case PUT, GET, CAS -> true;
-            case GET_STALE, CAS_CONTENDED, SCAN, MIXED, TSO, WATCH_LATENCY, WATCH_FANOUT, LOCK ->
+            case GET_STALE,
+                    CAS_CONTENDED,
+                    SCAN,
+                    MIXED,
+                    TSO,
+                    WATCH_LATENCY,
+                    WATCH_FANOUT,
+                    LOCK,
+                    TRANSFER ->
                     false;
         };
     }

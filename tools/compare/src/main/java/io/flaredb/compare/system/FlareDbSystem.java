@@ -93,6 +93,8 @@ final class FlareDbSystem implements ComparedSystem {
 
     private static Map<String, String> environment() {
         return Map.of(
+                "FLAREDB_REBUILD",
+                "no",
                 "FLAREDB_JAVA_HOME",
                 Installation.javaHome().toString(),
                 "FLAREDB_JAVA_OPTS",
