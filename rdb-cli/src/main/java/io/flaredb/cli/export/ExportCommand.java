@@ -13,6 +13,8 @@ import io.flaredb.cli.output.StdoutWriter;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.snapshot.Snapshot;
+import io.flaredb.client.snapshot.SnapshotLostException;
 import java.io.BufferedOutputStream;
 import java.io.FileOutputStream;
 import java.io.FilterOutputStream;
@@ -22,6 +24,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
@@ -36,6 +41,8 @@ import picocli.CommandLine.Parameters;
             "  flaredb export --prefix app/ | flaredb import --endpoints other:2379"
         })
 public final class ExportCommand extends ClientCommand {
+    private static final long RENEWAL_SECONDS = Snapshot.DEFAULT_LIFETIME.toSeconds() / 10;
+
     @Parameters(
             paramLabel = "FILE",
             arity = "0..1",
@@ -62,6 +69,9 @@ public final class ExportCommand extends ClientCommand {
                     output.line("entries exported: " + exported);
                 }
             }
+        } catch (SnapshotLostException e) {
+            throw new CommandException(
+                    ExitCode.FAILED, "the export is incomplete: " + e.getMessage());
         } catch (IOException e) {
             throw new CommandException(ExitCode.FAILED, "cannot write " + file + ": " + e);
         }
@@ -95,17 +105,22 @@ public final class ExportCommand extends ClientCommand {
 
     private void export(FlareDb db, KeyRange range, OutputStream destination) throws IOException {
         OutputStream out = new BufferedOutputStream(destination, 64 * 1024);
-        try (ProgressBar bar = ProgressBar.ofKeys(options.environment())) {
+        try (Snapshot snapshot = db.snapshot();
+                ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+                ProgressBar bar = ProgressBar.ofKeys(options.environment())) {
+            // A slow consumer blocks this thread. If all renewals fail, the next read reports it.
+            timer.scheduleWithFixedDelay(
+                    snapshot::renewAsync, RENEWAL_SECONDS, RENEWAL_SECONDS, TimeUnit.SECONDS);
             // The bar would garble entries that are printed to the same terminal.
             boolean showsBar =
                     bar.isOnTerminal() && !(file.equals("-") && ProgressBar.isStdoutTerminal());
-            long total = showsBar ? db.raw().count(range) + db.cas().count(range) : 0;
+            long total = showsBar ? snapshot.raw().count(range) + snapshot.count(range) : 0;
             Runnable progress = showsBar ? () -> bar.update(exported + skipped, total) : () -> {};
-            for (KeyValue entry : db.raw().scan(range)) {
+            for (KeyValue entry : snapshot.raw().scan(range)) {
                 write(new ExportEntry(false, entry.key(), entry.value(), Optional.empty()), out);
                 progress.run();
             }
-            for (VersionedEntry entry : db.cas().scan(range)) {
+            for (VersionedEntry entry : snapshot.scan(range)) {
                 if (entry.lease().isPresent()) {
                     skipped++; // without its lease, a lock would be held forever
                 } else {

@@ -16,6 +16,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.VersionedValue;
+import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -113,6 +114,23 @@ class ExportImportTest {
         VersionedValue permanent = db.cas().get(utf8("z")).orElseThrow();
         assertThat(permanent.value()).isEqualTo(utf8("permanent"));
         assertThat(permanent.ttl()).isEmpty();
+    }
+
+    @Test
+    void exportIgnoresWritesThatHappenWhileItRuns() {
+        db.raw().put(utf8("a"), utf8("x".repeat(100_000))); // exceeds the output buffer
+        db.cas().put(utf8("z"), utf8("before"));
+        ByteArrayOutputStream out =
+                new ByteArrayOutputStream() {
+                    @Override
+                    public synchronized void write(byte[] bytes, int offset, int length) {
+                        db.cas().put(utf8("z"), utf8("during"));
+                        super.write(bytes, offset, length);
+                    }
+                };
+
+        assertThat(CliRun.writingTo(out, Map.of(), withOptions("export")).exitCode()).isZero();
+        assertThat(out.toString(UTF_8)).endsWith(line("cas", "z", "before"));
     }
 
     @Test
