@@ -7,10 +7,12 @@ import io.flaredb.it.torture.Recovery.NotRecoveredException;
 import io.flaredb.it.torture.TortureReport.Verdict;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.nemesis.FaultPlan;
+import io.flaredb.it.torture.transaction.TransactionWorkload;
 import io.flaredb.it.torture.verdict.AvailabilityAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.workload.CoordinationWorkload;
 import io.flaredb.it.torture.workload.KeyPool;
+import io.flaredb.it.torture.workload.OperationExecutor;
 import io.flaredb.it.torture.workload.OperationStats;
 import io.flaredb.it.torture.workload.StaticDataSet;
 import io.flaredb.it.torture.workload.TimestampWorkload;
@@ -65,7 +67,8 @@ public final class Torture {
 
     /** The files that a run writes to the report directory. */
     static final Pattern RESULT =
-            Pattern.compile("report\\.md|availability\\.png|r\\d+-[cw]\\d+-\\d\\.history");
+            Pattern.compile(
+                    "report\\.md|list-append\\.txt|availability\\.png|r\\d+-[cw]\\d+-\\d\\.history");
 
     private static final Pattern LOG = Pattern.compile("node-\\d+\\.log");
 
@@ -170,6 +173,15 @@ public final class Torture {
                             problems,
                             isInjectedCorruption);
             List<FlareDb> clients = clients(cluster, options);
+            TransactionWorkload transactions =
+                    new TransactionWorkload(
+                            longTimeoutClient,
+                            options.regions(),
+                            new OperationExecutor(
+                                    stats, problems, isInjectedCorruption, options.disksFail()),
+                            stats,
+                            problems);
+            transactions.start(clients, options.rate(), options.seed() + 2);
             Workload workload =
                     new Workload(options, clients, stats, problems, isInjectedCorruption);
             CoordinationWorkload coordination =
@@ -203,6 +215,7 @@ public final class Torture {
             timestamps.stop();
             workload.stop();
             staticData.stop();
+            transactions.stop();
             coordination.stop();
             timeline.log("workload stopped");
             if (!unrecovered) {
@@ -218,6 +231,9 @@ public final class Torture {
                     unrecovered ? cluster.client(UNRECOVERED_READ_TIMEOUT) : longTimeoutClient;
             workload.readAll(reader);
             staticData.readAll(reader);
+            if (!unrecovered) {
+                transactions.checkFinalState(reader);
+            }
             CoordinationWorkload.Coverage coverage =
                     coordination.check(reader, !unrecovered, timeline.earlyTrims());
             recovery.checkExits();
@@ -229,6 +245,7 @@ public final class Torture {
                             checkTime.compareTo(MIN_CHECK_TIME) < 0 ? MIN_CHECK_TIME : checkTime,
                             problems,
                             options.report());
+            transactions.checkHistory(options.report());
             timeline.log("histories checked");
             TortureReport report =
                     new TortureReport(

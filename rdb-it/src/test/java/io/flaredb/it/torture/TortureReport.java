@@ -54,9 +54,11 @@ record TortureReport(
                         + " resolved=%d"
                         + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d keys=%d range-deletes=%d"
                         + " watch-events=%d resyncs=%d expirations=%d locks=%d fenced-writes=%d"
+                        + " transactions=%d transfers=%d audits=%d"
                         + " violations=%d lost=%d doubled=%d"
                         + " reused-versions=%d repeated-timestamps=%d"
                         + " watch-mismatches=%d early-expiries=%d not-expired=%d fencing-violations=%d"
+                        + " anomalies=%d wrong-totals=%d still-locked=%d no-progress=%d"
                         + " undecided=%d replicas=%s"
                         + " no-failover=%d unexpected=%d longest-gap-ms=%d verdict=%s")
                 .formatted(
@@ -78,6 +80,9 @@ record TortureReport(
                         coverage.expirations(),
                         coverage.acquisitions(),
                         coverage.fencedWrites(),
+                        stats.of(OperationStats.Kind.LIST_TRANSACTION, Outcome.ACKNOWLEDGED),
+                        stats.of(OperationStats.Kind.BANK_TRANSFER, Outcome.ACKNOWLEDGED),
+                        stats.of(OperationStats.Kind.BANK_AUDIT, Outcome.ACKNOWLEDGED),
                         problems.count(Kind.VIOLATION),
                         problems.count(Kind.LOST),
                         problems.count(Kind.DOUBLED),
@@ -87,6 +92,10 @@ record TortureReport(
                         problems.count(Kind.EARLY_EXPIRY),
                         problems.count(Kind.NOT_EXPIRED),
                         problems.count(Kind.FENCING),
+                        problems.count(Kind.ANOMALY),
+                        problems.count(Kind.WRONG_TOTAL),
+                        problems.count(Kind.STILL_LOCKED),
+                        problems.count(Kind.NO_PROGRESS),
                         verdicts.undecided().size(),
                         replicas(),
                         problems.count(Kind.NO_FAILOVER),

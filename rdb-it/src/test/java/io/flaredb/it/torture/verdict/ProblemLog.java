@@ -28,6 +28,14 @@ public final class ProblemLog {
         NOT_EXPIRED,
         /** A fencing token did not increase, or a former holder of a lock was not fenced. */
         FENCING,
+        /** The history of the lists is not strictly serializable. */
+        ANOMALY,
+        /** A snapshot of the bank has a wrong total or a negative balance. */
+        WRONG_TOTAL,
+        /** A key that transactions used cannot be written in the recovered cluster. */
+        STILL_LOCKED,
+        /** An operation type never succeeded, so its checks have no meaning. */
+        NO_PROGRESS,
         /** The replicas of a region have different checksums. */
         REPLICAS_DIFFER,
         /** A response or error that no injected fault explains. */

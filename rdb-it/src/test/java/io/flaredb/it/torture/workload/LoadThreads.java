@@ -12,7 +12,7 @@ import java.util.List;
  *
  * <p>Confined to the main thread of the run.
  */
-final class LoadThreads {
+public final class LoadThreads {
     /** A step is an operation and possibly its resolution, which take up to 10 s each. */
     private static final Duration STEP_TIMEOUT = Duration.ofMinutes(1);
 
@@ -20,7 +20,7 @@ final class LoadThreads {
     private final List<Thread> threads = new ArrayList<>();
     private volatile boolean stopped;
 
-    LoadThreads(ProblemLog problems) {
+    public LoadThreads(ProblemLog problems) {
         this.problems = problems;
     }
 
@@ -29,7 +29,7 @@ final class LoadThreads {
      *
      * @param perSecond maximum number of steps per second
      */
-    void add(String name, double perSecond, Runnable step) {
+    public void add(String name, double perSecond, Runnable step) {
         threads.add(Thread.ofPlatform().name(name).start(() -> repeat(name, perSecond, step)));
     }
 
@@ -43,7 +43,7 @@ final class LoadThreads {
     }
 
     /** Runs one step on the calling thread and reports any exception as a problem. */
-    void run(String name, Runnable step) {
+    public void run(String name, Runnable step) {
         try {
             step.run();
         } catch (Throwable e) { // a dead thread would silently reduce the load
@@ -52,7 +52,7 @@ final class LoadThreads {
     }
 
     /** Stops and joins all threads. A thread that terminated early is reported as a problem. */
-    void stop() throws InterruptedException {
+    public void stop() throws InterruptedException {
         for (Thread thread : threads) {
             if (!thread.isAlive()) {
                 problems.report(

@@ -22,7 +22,7 @@ import java.util.function.Supplier;
  * Runs a client operation and records its outcome. An error that promises "no effect" is recorded
  * as such, so the checker detects a client that makes this promise wrongly.
  */
-final class OperationExecutor {
+public final class OperationExecutor {
     private final OperationStats stats;
     private final ProblemLog problems;
     private final Predicate<CorruptionException> isInjectedCorruption;
@@ -34,7 +34,7 @@ final class OperationExecutor {
      * @param isInjectedCorruption tests whether an injected fault explains a corruption error
      * @param mayRejectWrites whether the run includes faults that make a store reject writes
      */
-    OperationExecutor(
+    public OperationExecutor(
             OperationStats stats,
             ProblemLog problems,
             Predicate<CorruptionException> isInjectedCorruption,
@@ -46,7 +46,7 @@ final class OperationExecutor {
     }
 
     /** The outcome of an operation. */
-    sealed interface Result<A> {
+    public sealed interface Result<A> {
         record Completed<A>(A response) implements Result<A> {}
 
         record NoEffect<A>() implements Result<A> {}
@@ -116,6 +116,24 @@ final class OperationExecutor {
                 instanceof Result.Completed;
     }
 
+    /**
+     * Runs an operation that is not part of a single-key history, like {@link #execute}.
+     *
+     * @param mapApplied maps a resolved outcome other than {@code NotApplied} to the response
+     */
+    public <A> Result<A> executeAndResolve(
+            OperationStats.Kind kind, Supplier<A> operation, Function<WriteOutcome, A> mapApplied) {
+        return execute(
+                kind,
+                List.of(),
+                List.of(),
+                operation,
+                outcome ->
+                        outcome instanceof WriteOutcome.NotApplied
+                                ? new Result.NoEffect<>()
+                                : new Result.Completed<>(mapApplied.apply(outcome)));
+    }
+
     /** Runs a CAS batch, like {@link #execute}. */
     Result<CasBatchResult> executeBatch(List<WorkloadKey> keys, Supplier<CasBatchResult> batch) {
         return execute(
@@ -140,7 +158,7 @@ final class OperationExecutor {
      *
      * @throws LeaseEndedException if the operation does; that is a response and not a failure
      */
-    <A> Result<A> attempt(OperationStats.Kind kind, Supplier<A> operation) {
+    public <A> Result<A> attempt(OperationStats.Kind kind, Supplier<A> operation) {
         try {
             A response = operation.get();
             stats.count(kind, Outcome.ACKNOWLEDGED);
@@ -175,7 +193,7 @@ final class OperationExecutor {
     }
 
     /** Returns the time since the start of the run. */
-    long nanos() {
+    public long nanos() {
         return stats.nanos();
     }
 

@@ -26,6 +26,13 @@ public final class OperationStats {
         LEASE_REVOKE,
         WATCH,
         LOCK_ACQUIRE,
+        LIST_TRANSACTION,
+        LIST_BATCH,
+        LIST_PUT,
+        LIST_GET,
+        LIST_SNAPSHOT,
+        BANK_TRANSFER,
+        BANK_AUDIT,
         TIMESTAMPS
     }
 
