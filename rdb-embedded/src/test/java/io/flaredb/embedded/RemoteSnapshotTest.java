@@ -148,7 +148,7 @@ class RemoteSnapshotTest extends SnapshotContract {
             StoreNode node = stores[2].node();
             RegionPeer removed = node.regionOf(Z);
             await().atMost(DEADLINE).until(() -> removed.pins().find(snapshot.timestamp()) != null);
-            db.cluster().removePeer(removed.id().value(), node.identity().storeId());
+            db.cluster().forceRemovePeer(removed.id().value(), node.identity().storeId());
             await().atMost(DEADLINE).until(() -> removed.pins().timestamps().isEmpty());
             moveLeaders(2); // after the PD has repaired the region
 

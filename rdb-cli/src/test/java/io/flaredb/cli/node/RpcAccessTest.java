@@ -133,12 +133,14 @@ class RpcAccessTest {
                     PlacementDriver/ListSchedulers FlareRegion/CheckWritable FlareKv/BatchCommands
                     FlareKv/LeaseGrant FlareKv/LeaseKeepAlive FlareKv/LeaseRevoke FlareKv/LeaseGet
                     FlareKv/LeaseKeys FlareKv/LeaseRelease Tunnel/CheckRoute Tunnel/OpenTunnel
+                    FlareKv/SnapshotOpen FlareKv/SnapshotRenew FlareKv/SnapshotRelease
                     """);
 
     /** The RPCs that no user may call. */
     private static final Set<String> INTERNAL =
             names(
                     """
+                    FlareKv/SnapshotStep FlareKv/TxnPrepare FlareKv/TxnFinish FlareKv/TxnStatus
                     Raft/Replicate Raft/Heartbeat Raft/FetchRegion PdRaft/Replicate PdRaft/Heartbeat
                     PdRaft/FetchRegion PlacementDriver/RegisterStore PlacementDriver/Bootstrap
                     PlacementDriver/StoreHeartbeat PlacementDriver/RegionHeartbeat

@@ -78,7 +78,11 @@ class ReplicatedFullDiskIT {
             db.raw().delete(KEY);
             assertThat(db.raw().get(KEY)).isEmpty();
             disks.get(leader).takeFreeSpace();
-            db.raw().deleteRange(KeyRange.ALL);
+            try (var snapshot = db.snapshot()) {
+                db.raw().deleteRange(KeyRange.ALL);
+                snapshot.renew();
+                assertThat(snapshot.raw().get(OTHER_KEY)).contains(KEY);
+            }
             assertThat(db.raw().get(OTHER_KEY)).isEmpty();
 
             // The leader may accept a put before it learns that the followers are full. One of them

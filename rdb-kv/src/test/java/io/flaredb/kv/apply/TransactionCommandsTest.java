@@ -93,6 +93,18 @@ class TransactionCommandsTest extends StateMachineFixture {
     }
 
     @Test
+    void cutBlocksACommitBelowItsTimestampEvenAfterARestart() {
+        apply(prepare(FIRST, put(A)));
+        log(new RaftCommand.Cut(10, List.of()));
+        reopen();
+
+        assertThat(log(COMMIT)).isEqualTo(BLOCKED);
+        assertThat(engine.getVersioned(A)).isNull();
+        assertThat(log(new Command.Decide(FIRST, new CommandResult.Committed(11), List.of())))
+                .isNotEqualTo(BLOCKED);
+    }
+
+    @Test
     void readLocksAreSharedAndBlockWrites() {
         apply(prepare(FIRST, new CasStep.Check(A, 0)));
         apply(prepare(SECOND, new CasStep.Check(A, 0)));

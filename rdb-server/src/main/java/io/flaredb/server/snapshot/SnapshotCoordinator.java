@@ -57,7 +57,12 @@ public final class SnapshotCoordinator implements AutoCloseable {
     private static final Duration MIN_INTERVAL = Duration.ofMillis(50);
     private static final Duration MAX_INTERVAL = Duration.ofSeconds(2);
 
-    private record Opening(CompletableFuture<Long> timestamp, Deadline abandoned) {}
+    /** Work that outlives a request, so that a retry can collect its result. */
+    private record Pending<T>(CompletableFuture<T> result, Deadline abandoned) {
+        Pending(CompletableFuture<T> result) {
+            this(result, Deadline.after(ABANDONED_AFTER));
+        }
+    }
 
     private record Update(long timestamp, SnapshotHandle handle, boolean release) {}
 
@@ -68,10 +73,10 @@ public final class SnapshotCoordinator implements AutoCloseable {
     private final Counter failed;
 
     @GuardedBy("this")
-    private final Map<SnapshotHandle, Opening> openings = new HashMap<>();
+    private final Map<SnapshotHandle, Pending<Long>> openings = new HashMap<>();
 
     @GuardedBy("this")
-    private final Map<Update, CompletableFuture<Boolean>> updates = new HashMap<>();
+    private final Map<Update, Pending<Boolean>> updates = new HashMap<>();
 
     @GuardedBy("this")
     private boolean cutting;
@@ -105,7 +110,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
                 new SnapshotHandle(owner, checkId(request.getHandleId()), lifetime, privileged);
         RegionPeer first = firstRegion(request.getContext());
         Set<SnapshotHandle> waiting = waitingResults().keySet();
-        Opening earlier = openings.get(handle);
+        Pending<Long> earlier = openings.get(handle);
         if (earlier == null) {
             List<SnapshotHandle> open = new ArrayList<>(first.pins().handles());
             waiting.forEach(open::remove); // a cut in progress has already pinned them
@@ -118,8 +123,8 @@ public final class SnapshotCoordinator implements AutoCloseable {
             }
         }
         CompletableFuture<Long> timestamp =
-                earlier == null ? new CompletableFuture<>() : earlier.timestamp();
-        openings.put(handle, new Opening(timestamp, Deadline.after(ABANDONED_AFTER)));
+                earlier == null ? new CompletableFuture<>() : earlier.result();
+        openings.put(handle, new Pending<>(timestamp));
         if (!cutting) {
             Thread.startVirtualThread(() -> cutWhileRequested(first));
             cutting = true;
@@ -137,31 +142,35 @@ public final class SnapshotCoordinator implements AutoCloseable {
             openings.keySet().removeIf(each -> each.matches(owner, handle.id()));
         }
         Update update = new Update(request.getTimestamp(), handle, release);
-        CompletableFuture<Boolean> lost = updates.get(update);
-        if (lost == null) {
-            if (exceedsLimit(handle, updates.keySet().stream().map(Update::handle).toList())) {
-                throw RegionErrors.serverIsBusy();
-            }
-            lost = CompletableFuture.supplyAsync(() -> execute(update), Thread::startVirtualThread);
-            updates.put(update, lost);
+        updates.values().removeIf(each -> each.result().isDone() && each.abandoned().isExpired());
+        Pending<Boolean> earlier = updates.get(update);
+        if (earlier == null
+                && exceedsLimit(handle, updates.keySet().stream().map(Update::handle).toList())) {
+            throw RegionErrors.serverIsBusy();
         }
+        CompletableFuture<Boolean> lost =
+                earlier == null
+                        ? CompletableFuture.supplyAsync(
+                                () -> execute(update), Thread::startVirtualThread)
+                        : earlier.result();
+        updates.put(update, new Pending<>(lost));
         return orBusy(lost)
+                .whenComplete((_, _) -> removeIfDone(update))
                 .thenApply(value -> SnapshotUpdateResponse.newBuilder().setLost(value).build());
+    }
+
+    private synchronized void removeIfDone(Update update) {
+        updates.computeIfPresent(
+                update, (_, pending) -> pending.result().isDone() ? null : pending);
     }
 
     /** Returns whether a renewal found the snapshot lost. */
     private boolean execute(Update update) {
-        try {
-            if (update.release()) {
-                protocol.release(update.timestamp(), update.handle());
-                return false;
-            }
-            return !protocol.renew(update.timestamp(), update.handle());
-        } finally {
-            synchronized (this) {
-                updates.remove(update);
-            }
+        if (update.release()) {
+            protocol.release(update.timestamp(), update.handle());
+            return false;
         }
+        return !protocol.renew(update.timestamp(), update.handle());
     }
 
     private void cutWhileRequested(RegionPeer first) {
@@ -208,8 +217,8 @@ public final class SnapshotCoordinator implements AutoCloseable {
         openings.values().removeIf(each -> each.abandoned().isExpired());
         Map<SnapshotHandle, CompletableFuture<Long>> waiting = new HashMap<>();
         openings.forEach((handle, opening) -> {
-            if (!opening.timestamp().isDone()) {
-                waiting.put(handle, opening.timestamp());
+            if (!opening.result().isDone()) {
+                waiting.put(handle, opening.result());
             }
         });
         return waiting;
