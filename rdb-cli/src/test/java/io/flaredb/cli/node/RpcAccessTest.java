@@ -53,6 +53,8 @@ import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.kv.SnapshotOpenRequest;
+import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.InitClusterRequest;
@@ -309,6 +311,9 @@ class RpcAccessTest {
                 if (method == KvMethod.LEASE_LIST) {
                     continue; // only for administrators
                 }
+                if (method.name().matches("(Txn|Snapshot).*")) {
+                    continue; // only for nodes, or without keys
+                }
                 String rpc = method.descriptor().getFullMethodName();
                 assertThat(call(alice, rpc, keyRequest(method, "app/b"))).as(rpc).isEqualTo(OK);
                 // A lease is protected by its owner, and not by key permissions.
@@ -316,6 +321,36 @@ class RpcAccessTest {
                         .as(rpc)
                         .isEqualTo(method.name().startsWith("Lease") ? OK : PERMISSION_DENIED);
             }
+        }
+    }
+
+    @Test
+    void everyNodeForwardsSnapshotRequestsAsTheirCaller() {
+        for (int node = 0; node < nodes.size(); node++) {
+            var alice =
+                    FlareKvGrpc.newBlockingStub(
+                                    connect(node, ca.client("alice").channelCredentials()))
+                            .withDeadlineAfter(1, TimeUnit.MINUTES);
+            var guest =
+                    FlareKvGrpc.newBlockingStub(
+                            connect(node, ca.client("guest").channelCredentials()));
+            long timestamp =
+                    alice.snapshotOpen(
+                                    SnapshotOpenRequest.newBuilder()
+                                            .setHandleId(7)
+                                            .setLifetimeMs(600_000)
+                                            .build())
+                            .getTimestamp();
+            var handle =
+                    SnapshotUpdateRequest.newBuilder()
+                            .setHandleId(7)
+                            .setTimestamp(timestamp)
+                            .build();
+
+            guest.snapshotRelease(handle);
+            assertThat(alice.snapshotRenew(handle).getLost()).isFalse();
+            alice.snapshotRelease(handle);
+            assertThat(alice.snapshotRenew(handle).getLost()).isTrue();
         }
     }
 
