@@ -35,6 +35,7 @@ class DevNodesIT {
     @TempDir Path directory;
 
     @Test
+    @Tag("full")
     void survivesServerLossAndKeepsDataAcrossRestart() {
         try (FlareProcess dev = dev("127.0.0.1:0", "--initial-regions", "g,p")) {
             ReadyLine ready = dev.awaitReady();

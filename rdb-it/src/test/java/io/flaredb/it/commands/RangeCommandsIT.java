@@ -7,6 +7,7 @@ import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -29,6 +30,7 @@ class RangeCommandsIT {
     }
 
     @Test
+    @Tag("full")
     void scansCountsAndDeletesRawKeysAcrossRegions() {
         output("raw batch-put a 1 k/1 2 k/2 3 k/3 4 z 5");
         assertThat(output("raw count")).isEqualTo("5");

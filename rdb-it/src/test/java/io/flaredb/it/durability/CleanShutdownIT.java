@@ -20,6 +20,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -75,6 +76,7 @@ class CleanShutdownIT {
     }
 
     @Test
+    @Tag("full")
     void serverExitsCleanlyWhileWaitingForBootstrap() {
         String pdData = directory.resolve("pd").toString();
         try (FlareProcess pd =

@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.rocksdb.ColumnFamilyDescriptor;
@@ -94,6 +95,7 @@ class DataDirectoryIT {
     }
 
     @Test
+    @Tag("full")
     void rejectsDirectoryOfAnotherCluster() {
         try (FlareProcess otherPd = pd(directory)) {
             ReadyLine other = otherPd.awaitReady();
@@ -162,6 +164,7 @@ class DataDirectoryIT {
     }
 
     @Test
+    @Tag("full")
     void rejectsDirectoryOfTheOtherRole() {
         cluster.killServer();
         assertRejected(pd(cluster.serverData()), "belongs to a store", cluster.serverData());

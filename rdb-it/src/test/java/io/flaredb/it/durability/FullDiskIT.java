@@ -93,6 +93,7 @@ class FullDiskIT {
     }
 
     @Test
+    @Tag("full")
     void watchHistorySurvivesAKillAndGivesItsSpaceBackWhenTheDiskFills() throws IOException {
         Path data = directory.resolve("disk");
         Bytes key = Bytes.utf8("k");

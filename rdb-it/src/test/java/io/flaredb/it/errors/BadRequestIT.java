@@ -24,6 +24,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -98,6 +99,7 @@ class BadRequestIT {
 
     @ParameterizedTest
     @MethodSource("invalidCommands")
+    @Tag("full")
     void cliRejectsInvalidArgumentAndNamesIt(String expectedText, String[] command) {
         ProcessResult finished = cluster.cli().run(command);
 

@@ -60,6 +60,7 @@ class HostApplicationIT {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("full")
     void hostKeepsItsOwnJRaft(ClassPathOrder order) throws IOException {
         ProcessResult host = run("-cp", withHostLibraries(order), source("JRaftHost"));
 
@@ -78,6 +79,7 @@ class HostApplicationIT {
     }
 
     @Test
+    @Tag("full")
     void systemPropertiesAreUnchanged() throws IOException {
         ProcessResult host = run("-cp", flareDbJars(), source("SystemPropertiesHost"));
 

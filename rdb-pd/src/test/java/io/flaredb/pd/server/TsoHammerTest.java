@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -18,6 +19,7 @@ class TsoHammerTest {
     @TempDir Path directory;
 
     @Test
+    @Tag("full")
     void timestampsIncreaseAcrossKillsAndClockRollback() throws Exception {
         long seed = System.nanoTime();
         PdProcess first = PdProcess.start(directory, 0, Duration.ZERO);

@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -19,6 +20,7 @@ class KilledReplicaTest {
     @TempDir Path dir;
 
     @Test
+    @Tag("full")
     void keepsAcknowledgedWritesAndTermAfterKill() throws IOException {
         TestCluster cluster = new TestCluster(dir, 500);
         Set<Integer> acknowledged = new HashSet<>();

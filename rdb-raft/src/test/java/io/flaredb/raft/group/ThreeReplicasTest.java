@@ -28,6 +28,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -309,6 +310,7 @@ class ThreeReplicasTest {
 
     /** Appended but unapplied entries are held in memory. */
     @Test
+    @Tag("full")
     void slowFollowerBoundsItsApplyBacklog() {
         startThree();
         long slow = followerId();

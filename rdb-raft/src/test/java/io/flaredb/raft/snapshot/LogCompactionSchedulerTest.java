@@ -8,6 +8,7 @@ import io.flaredb.storage.RegionId;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -42,6 +43,7 @@ class LogCompactionSchedulerTest {
     }
 
     @Test
+    @Tag("full")
     void skipsRegionWithFewWrites() {
         cluster.startAll(OTHER, 1);
         write(OTHER, VALUE_BYTES);
@@ -52,6 +54,7 @@ class LogCompactionSchedulerTest {
     }
 
     @Test
+    @Tag("full")
     void skipsRegionWithOtherReplicas() {
         cluster.startAll(OTHER, 1, 2);
         write(OTHER, 2 << 20);

@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -158,6 +159,7 @@ class SnapshotTransferTest {
     }
 
     @Test
+    @Tag("full")
     void delaysLogCompactionDuringTransfer() {
         int snapshotAfterEntries = 1_000;
         startThree(1 << 20, snapshotAfterEntries); // the transfer takes about 7 s

@@ -16,6 +16,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -95,6 +96,7 @@ class ReplicaStorageTest extends EngineFixture {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("full")
     void sigkillLosesNoLogEntryAndDataMatchesAppliedIndex(RaftLogEngine logEngine)
             throws Exception {
         engine.close();

@@ -76,6 +76,7 @@ class RegionCacheLincheckTest {
     }
 
     @Test
+    @Tag("full")
     void isLinearizableUnderModelChecking() {
         new ModelCheckingOptions()
                 .iterations(10)

@@ -38,6 +38,7 @@ class SessionPoolLincheckTest {
     }
 
     @Test
+    @Tag("full")
     void isLinearizableUnderModelChecking() {
         new ModelCheckingOptions()
                 .iterations(5)

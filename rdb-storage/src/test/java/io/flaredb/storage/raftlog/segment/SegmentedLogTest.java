@@ -24,6 +24,7 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -228,6 +229,7 @@ class SegmentedLogTest {
      * Covers a process kill. After a power loss, the records of the last sync are not protected.
      */
     @Test
+    @Tag("full")
     void neverReturnsWrongDataAfterBitFlip() throws Exception {
         int segmentBytes = SEGMENT_BYTES / 4;
         log.close();
