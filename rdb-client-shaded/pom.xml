@@ -155,6 +155,7 @@
                     exports io.flaredb.client;
                     exports io.flaredb.client.admin;
                     exports io.flaredb.client.auth;
+                    exports io.flaredb.client.backup;
                     exports io.flaredb.client.lease;
                     exports io.flaredb.client.metrics;
                     exports io.flaredb.client.recipe;

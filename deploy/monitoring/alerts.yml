@@ -147,7 +147,7 @@ groups:
           severity: warning
         annotations:
           summary: The timestamps of {{ $labels.job }} are {{ $value | humanizeDuration }} ahead of the clock
-          description: Check the clocks of the PD members. This is expected for an hour after "flaredb recover pd".
+          description: Check the clocks of the PD members. This is expected for an hour after "flaredb recover pd" or a restore.
 
   - name: flaredb-storage
     rules:

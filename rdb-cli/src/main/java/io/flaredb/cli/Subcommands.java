@@ -9,6 +9,7 @@ import io.flaredb.cli.admin.StatusCommand;
 import io.flaredb.cli.admin.StoreCommand;
 import io.flaredb.cli.auth.RoleCommand;
 import io.flaredb.cli.auth.UserCommand;
+import io.flaredb.cli.backup.BackupCommand;
 import io.flaredb.cli.bench.BenchCommand;
 import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.PdCommand;
@@ -67,6 +68,7 @@ final class Subcommands {
                     CertCommand.class,
                     UserCommand.class,
                     RoleCommand.class,
+                    BackupCommand.class,
                     RecoverCommand.class,
                     BenchCommand.class,
                     CompletionCommand.class,

@@ -2,6 +2,7 @@ package io.flaredb.client;
 
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
+import io.flaredb.client.backup.Backups;
 import io.flaredb.client.internal.factory.DefaultFlareDb;
 import io.flaredb.client.internal.factory.EmbeddedLoader;
 import io.flaredb.client.lease.Leases;
@@ -181,6 +182,9 @@ public interface FlareDb extends AutoCloseable {
 
     /** Returns the interface for cluster metadata and administration. */
     Cluster cluster();
+
+    /** Returns the interface for creating and restoring backups. */
+    Backups backups();
 
     /** Returns the interface for users, roles and tokens. */
     Auth auth();

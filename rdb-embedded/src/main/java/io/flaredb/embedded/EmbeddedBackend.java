@@ -24,6 +24,8 @@ import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
 import java.util.List;
@@ -79,6 +81,17 @@ final class EmbeddedBackend implements Backend {
     @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return queryPd(deadline, () -> new TimestampRange(driver.allocateTimestamps(count), count));
+    }
+
+    @Override
+    public CompletableFuture<AdvanceTsoResponse> advanceTso(
+            AdvanceTsoRequest request, Deadline deadline) {
+        return EmbeddedPdChange.run(
+                () ->
+                        driver.advanceTso(
+                                request.toBuilder().setClusterId(driver.clusterId()).build()),
+                "the timestamps may have been advanced",
+                deadline);
     }
 
     @Override

@@ -20,6 +20,7 @@ import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption.DoNotIncludeTests;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.watch.WatchCursor;
 import java.util.HashSet;
 import java.util.List;
@@ -172,13 +173,14 @@ class ArchitectureTest {
                 .check(product);
     }
 
-    /** The only exceptions are two interfaces whose factory methods create the implementation. */
+    /** The only exceptions are the types whose static methods create the implementation. */
     @Test
     void packagesHaveNoCycles() {
         slices().matching("io.flaredb.(**)")
                 .should()
                 .beFreeOfCycles()
                 .ignoreDependency(equivalentTo(WatchCursor.class), alwaysTrue())
+                .ignoreDependency(equivalentTo(BackupFiles.class), alwaysTrue())
                 .ignoreDependency(equivalentTo(FlareDb.class), alwaysTrue())
                 .check(product);
     }
@@ -204,6 +206,7 @@ class ArchitectureTest {
                 .containsExactlyInAnyOrder(
                         "admin",
                         "auth",
+                        "backup",
                         "lease",
                         "metrics",
                         "recipe",

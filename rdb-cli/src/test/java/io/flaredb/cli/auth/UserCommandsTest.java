@@ -219,6 +219,31 @@ class UserCommandsTest {
         assertThatThrownBy(() -> userAtStore(token)).hasMessageContaining("revoked");
     }
 
+    @Test
+    void administratorRestoresUsersRolesAndTokens() throws Exception {
+        listen(ANY_PORT, NO_HEARTBEATS).join();
+        succeed("role create app");
+        succeed("role grant app --all --permission read,write");
+        succeed("user create alice --role app");
+        String alice = succeed("user token create alice").strip();
+        succeed("raw put k v");
+        Path backup = directory.resolve("backup");
+        assertThat(withToken(alice, "backup create " + backup).exitCode()).isEqualTo(7);
+        succeed("backup create " + backup);
+        succeed("raw delete k");
+        assertThat(withToken(alice, "backup restore " + backup).exitCode()).isEqualTo(7);
+        succeed("user delete alice");
+        succeed("role grant app --all --permission admin"); // the backup replaces this role
+        succeed("user create carol --role app");
+        String carol = succeed("user token create carol").strip();
+
+        assertThat(withToken(carol, "backup restore " + backup).err()).isEmpty();
+
+        assertThat(withToken(alice, "raw get k").out()).isEqualTo("v\n");
+        assertThat(withToken(alice, "user list").exitCode()).isEqualTo(7);
+        assertThat(withToken(carol, "user list").out()).contains("alice", "restore-admin");
+    }
+
     private String userAtStore(String token) throws StatusException {
         return storeAccess.authenticate(null, "Bearer " + token).name();
     }

@@ -308,7 +308,7 @@ class RpcAccessTest {
         for (int node = 0; node < nodes.size(); node++) {
             Channel alice = connect(node, ca.client("alice").channelCredentials());
             for (KvMethod<?, ?> method : KvMethod.values()) {
-                if (method == KvMethod.LEASE_LIST) {
+                if (method == KvMethod.LEASE_LIST || method.name().contains("Restore")) {
                     continue; // only for administrators
                 }
                 if (method.name().matches("(Txn|Snapshot).*")) {

@@ -7,6 +7,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
 import io.flaredb.kv.lease.LeaseExecutor;
+import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
@@ -147,6 +148,10 @@ public final class ApplyBatch implements AutoCloseable {
     /** Executes the replicated part of {@link RaftCommand.Cut}. */
     void raiseCutTimestamp(long timestamp) {
         storage.raise(RegionVariable.CUT_TIMESTAMP, timestamp);
+    }
+
+    RestorePhase restorePhase() {
+        return RestorePhase.of(storage);
     }
 
     private boolean isWatched() {

@@ -5,6 +5,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.lease.LeaseExecutor;
+import io.flaredb.kv.restore.RestoreExecutor;
+import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.PreparedPart;
@@ -60,6 +62,9 @@ final class CommandExecutor {
      * @throws BlockedException if a transaction has locked one of its keys
      */
     CommandResult execute(long index, Command command) {
+        if (!RestorePhase.of(batch).isServing() && !RestorePhase.alwaysAllows(command)) {
+            throw new BlockedException();
+        }
         Bytes endedLease = leases.findEndedLease(command);
         if (endedLease != null) {
             return new CommandResult.LeaseEnded(endedLease);
@@ -72,6 +77,10 @@ final class CommandExecutor {
         return switch (command) {
             case Command.RawPut(Bytes key, Bytes value) -> {
                 batch.put(key, value);
+                yield WRITTEN;
+            }
+            case Command.Restore restore -> {
+                new RestoreExecutor(batch).execute(restore);
                 yield WRITTEN;
             }
             case Command.RawDelete(Bytes key) -> {

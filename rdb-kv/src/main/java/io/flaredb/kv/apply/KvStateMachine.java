@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
+import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionStore;
 import io.flaredb.kv.transaction.BlockedException;
@@ -183,7 +184,9 @@ public final class KvStateMachine {
             List<ApplyResult> results) {
         RegionBounds bounds = bounds();
         try (ApplyBatch batch = newBatch()) {
-            while (entries.hasNext()) {
+            // Readers must see that a restore has closed the region before they can see its data.
+            RestorePhase phase = batch.restorePhase();
+            while (entries.hasNext() && batch.restorePhase() == phase) {
                 CommittedEntry entry = entries.next();
                 RaftCommand unstamped = entry.command();
                 if (unstamped instanceof RaftCommand.Stamped stamped) {

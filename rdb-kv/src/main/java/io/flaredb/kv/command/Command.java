@@ -28,6 +28,7 @@ public sealed interface Command {
     default boolean addsData() {
         return switch (this) {
             case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
+            case Restore restore -> restore.step() instanceof RestoreStep.Load;
             case LeaseCommand lease -> lease instanceof GrantLease;
             case TransactionCommand command ->
                     command instanceof Prepare prepare && prepare.batch().addsData();
@@ -49,6 +50,7 @@ public sealed interface Command {
     default List<Bytes> keys() {
         return switch (this) {
             case SingleKey single -> List.of(single.key());
+            case Restore restore -> restore.entries().stream().map(RestoreStep.Entry::key).toList();
             case RawPutAll(var entries) -> entries.stream().map(RawEntry::key).toList();
             case CasBatch(var steps) -> steps.stream().map(CasStep::key).toList();
             case GrantLease grant ->
@@ -391,6 +393,23 @@ public sealed interface Command {
         public ExpireLeases {
             leaseIds = List.copyOf(leaseIds);
             leaseIds.forEach(KeyExpiry.Attached::checkLeaseId);
+        }
+    }
+
+    /**
+     * A step of a restore. The result is {@link CommandResult.Written}, also if the region's state
+     * makes it ignore the step.
+     *
+     * @param attempt unsigned; a higher attempt supersedes a lower one
+     */
+    record Restore(long attempt, RestoreStep step) implements Command {
+        private List<RestoreStep.Entry> entries() {
+            return step instanceof RestoreStep.Load(var entries) ? entries : List.of();
+        }
+
+        @Override
+        public boolean needsStamp() {
+            return entries().stream().anyMatch(entry -> entry.ttlMillis() != 0);
         }
     }
 

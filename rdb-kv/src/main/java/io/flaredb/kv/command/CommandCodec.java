@@ -76,6 +76,7 @@ final class CommandCodec {
                     case Command.TransactionCommand step -> TransactionCommandCodec.sizeOf(step);
                     case Command.RawPut(Bytes key, Bytes value) -> keySize(key) + value.size();
                     case Command.RawDelete(Bytes key) -> key.size();
+                    case Command.Restore restore -> RestoreCommandCodec.sizeOf(restore);
                     case Command.RawPutAll(var entries) -> {
                         int size = Integer.BYTES;
                         for (RawEntry entry : entries) {
@@ -102,6 +103,7 @@ final class CommandCodec {
                     out.put(REJECT_ENDED_LEASE).put(leaseId.unsafeArray());
             case Command.RawPut(Bytes key, Bytes value) ->
                     putKey(out.put(RAW_PUT), key).put(value.unsafeArray());
+            case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
             case Command.RawDelete(Bytes key) -> out.put(RAW_DELETE).put(key.unsafeArray());
             case Command.RawPutAll(var entries) -> {
                 out.put(RAW_PUT_ALL).putInt(entries.size());
@@ -128,6 +130,7 @@ final class CommandCodec {
     /** Decodes the command whose tag has already been read from {@code in}. */
     static Command get(byte tag, ByteBuffer in) {
         return switch (tag) {
+            case RestoreCommandCodec.RESTORE -> RestoreCommandCodec.get(in);
             case RAW_PUT -> new Command.RawPut(getKey(in), getRest(in));
             case RAW_DELETE -> new Command.RawDelete(getRest(in));
             case RAW_PUT_ALL -> new Command.RawPutAll(getEntries(in));
@@ -217,7 +220,7 @@ final class CommandCodec {
         return out.putShort((short) key.size()).put(key.unsafeArray());
     }
 
-    private static void putValue(ByteBuffer out, Bytes value) {
+    static void putValue(ByteBuffer out, Bytes value) {
         out.putInt(value.size()).put(value.unsafeArray());
     }
 
@@ -321,7 +324,7 @@ final class CommandCodec {
         return count;
     }
 
-    private static Bytes getBytes(ByteBuffer in, int size) {
+    static Bytes getBytes(ByteBuffer in, int size) {
         if (size < 0 || size > in.remaining()) {
             throw new BufferUnderflowException();
         }
@@ -330,7 +333,7 @@ final class CommandCodec {
         return Bytes.wrap(bytes);
     }
 
-    private static DataCorruptionException unknownTag(String subject, byte tag) {
+    static DataCorruptionException unknownTag(String subject, byte tag) {
         return new DataCorruptionException(
                 subject
                         + " has the unknown tag "

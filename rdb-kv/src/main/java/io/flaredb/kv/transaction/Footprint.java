@@ -43,6 +43,7 @@ public record Footprint(
             case Command.CasDeleteRange delete -> ofRange(delete.range(), true);
             case Command.RawPut _,
                     Command.RawDelete _,
+                    Command.Restore _,
                     Command.RawPutAll _,
                     Command.RawDeleteRange _,
                     Command.LeaseCommand _,

@@ -29,7 +29,7 @@ final class ModelStore {
     CommandResult apply(Command command) {
         applied++;
         return switch (command) {
-            case Command.TransactionCommand _ ->
+            case Command.TransactionCommand _, Command.Restore _ ->
                     throw new AssertionError("not modelled: " + command);
             case Command.LeaseCommand _ ->
                     throw new IllegalArgumentException("the model has no leases");

@@ -13,11 +13,14 @@ import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.policy.PolicyAdmin;
 import io.flaredb.pd.policy.PolicyPusher;
+import io.flaredb.pd.tso.RestoreFloor;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.pd.tso.TimestampRateLimiter;
 import io.flaredb.pd.unsafe.RecoveryCoordinator;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.PdCheckpoint;
@@ -203,6 +206,19 @@ public final class PlacementDriver implements AutoCloseable {
     public long allocateTimestamps(String user, int count) {
         timestampLimiter.admit(user, count);
         return oracle.allocate(count);
+    }
+
+    /** Implements AdvanceTso of pdpb.proto. Blocks until the change is committed. */
+    public AdvanceTsoResponse advanceTso(AdvanceTsoRequest request) {
+        requireCluster(request.getClusterId());
+        long nowMillis =
+                environment
+                        .condition()
+                        .clock()
+                        .limitToUndisputed(environment.clock().currentTimeMillis());
+        return AdvanceTsoResponse.newBuilder()
+                .setTimestamp(oracle.advanceTo(RestoreFloor.of(request, nowMillis)))
+                .build();
     }
 
     /**

@@ -12,9 +12,11 @@ import io.flaredb.proto.auth.CreateTokenResponse;
 import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.DeleteRoleRequest;
 import io.flaredb.proto.auth.DeleteUserRequest;
+import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.GetPolicyResponse;
 import io.flaredb.proto.auth.GrantPermissionRequest;
 import io.flaredb.proto.auth.GrantRoleRequest;
+import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.auth.RevokePermissionRequest;
 import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
@@ -65,15 +67,29 @@ public final class PolicyAdmin {
                 .build();
     }
 
+    /** Returns the committed policy with its token hashes. Never blocks. */
+    public ExportPolicyResponse export() {
+        return ExportPolicyResponse.newBuilder()
+                .setPolicy(metadata.policy())
+                .setClockMs(wallClock.getAsLong())
+                .build();
+    }
+
+    /** Applies a change for a caller that is not a user. */
+    public AccessPolicy change(Message request) {
+        return change(request, "");
+    }
+
     /**
      * Applies a change, unless its request ID shows that it has been applied. Blocks until the
      * change is committed.
      *
      * @param request the request of an RPC that changes the policy
+     * @param caller the name of the calling user, or empty
      * @return the current policy
      */
-    public AccessPolicy change(Message request) {
-        Edit edit = editOf(request);
+    public AccessPolicy change(Message request, String caller) {
+        Edit edit = editOf(request, caller);
         requireCluster.accept(edit.clusterId());
         return metadata.changePolicy(state -> {
             if (state.hasApplied(edit.requestId())) {
@@ -98,8 +114,13 @@ public final class PolicyAdmin {
         return CreateTokenResponse.newBuilder().setToken(token.toBuilder().clearSha256()).build();
     }
 
-    private static Edit editOf(Message request) {
+    private static Edit editOf(Message request, String caller) {
         return switch (request) {
+            case ImportPolicyRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.importPolicy(r.getPolicy(), caller));
             case CreateUserRequest r ->
                     new Edit(
                             r.getClusterId(),

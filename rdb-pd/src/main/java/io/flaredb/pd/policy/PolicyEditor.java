@@ -16,6 +16,7 @@ import io.flaredb.proto.auth.User;
 import io.flaredb.rpc.auth.CallerIdentity;
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -23,6 +24,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -43,6 +45,9 @@ final class PolicyEditor {
 
     private static final Duration MAX_TTL = Duration.ofDays(3_650);
     private static final int SHA256_BYTES = 32;
+    private static final String RESTORE_ROLE = "restore-admin";
+    private static final Grant CLUSTER_ADMIN =
+            Grant.newBuilder().setPermission(Permission.PERMISSION_ADMIN).build();
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}");
     private static final Pattern TOKEN_ID = Pattern.compile("[A-Za-z0-9]{1,32}");
     private static final Comparator<Grant> GRANT_ORDER =
@@ -103,11 +108,7 @@ final class PolicyEditor {
     /** Creates a token. A {@code ttlMillis} of 0 means that it does not expire. */
     void createToken(String userName, String id, ByteString sha256, long ttlMillis) {
         User user = user(userName);
-        checkTokenId(id);
-        if (sha256.size() != SHA256_BYTES) {
-            throw new InvalidRequest(
-                    "sha256 is %d bytes; it must be %d".formatted(sha256.size(), SHA256_BYTES));
-        }
+        checkToken(id, sha256);
         if (ttlMillis < 0 || ttlMillis > MAX_TTL.toMillis()) {
             throw new InvalidRequest(
                     "the token's lifetime is %s ms; the maximum is %d days"
@@ -163,6 +164,59 @@ final class PolicyEditor {
                             .formatted(roleName));
         }
         setGrants(roleName, grants);
+    }
+
+    /** Adds the users and roles of a backup; see ImportPolicy in authpb.proto. Idempotent. */
+    void importPolicy(AccessPolicy backup, String caller) {
+        User callerBefore = caller.equals(ROOT) ? null : users.get(caller);
+        for (Role role : backup.getRolesList()) {
+            checkName("role", role.getName());
+            Set<Grant> grants = new TreeSet<>(GRANT_ORDER);
+            role.getGrantsList().forEach(grant -> grants.add(checked(grant)));
+            setGrants(role.getName(), grants);
+        }
+        for (User user : backup.getUsersList()) {
+            if (!user.getName().equals(ROOT)) {
+                users.remove(user.getName());
+                createUser(user.getName(), user.getRolesList());
+            }
+            addTokens(user);
+        }
+        if (callerBefore != null) {
+            if (user(caller).getRolesList().stream()
+                    .noneMatch(role -> grantsOf(role).contains(CLUSTER_ADMIN))) {
+                // The backup's tokens of this name must not gain the permission.
+                users.put(
+                        caller,
+                        User.newBuilder().setName(caller).addRoles(createAdminRole()).build());
+            }
+            addTokens(callerBefore);
+        }
+    }
+
+    /** Gives a user those of its tokens that the policy does not contain yet. */
+    private void addTokens(User source) {
+        Set<String> ids = tokens().map(Token::getId).collect(Collectors.toCollection(HashSet::new));
+        User.Builder user = user(source.getName()).toBuilder();
+        for (Token token : source.getTokensList()) {
+            checkToken(token.getId(), token.getSha256());
+            if (ids.add(token.getId())) {
+                user.addTokens(token);
+            }
+        }
+        users.put(source.getName(), user.build());
+    }
+
+    /**
+     * Returns a role for cluster administrators, without adding a permission to an existing role.
+     */
+    private String createAdminRole() {
+        String name = RESTORE_ROLE;
+        for (int n = 2; roles.containsKey(name) && !grantsOf(name).contains(CLUSTER_ADMIN); n++) {
+            name = RESTORE_ROLE + "-" + n;
+        }
+        roles.putIfAbsent(name, Role.newBuilder().setName(name).addGrants(CLUSTER_ADMIN).build());
+        return name;
     }
 
     /**
@@ -289,6 +343,14 @@ final class PolicyEditor {
             throw new InvalidRequest(
                     "the %s name is not valid; it must have 1 to 64 letters, digits or characters of \"_.@-\", and start with a letter or a digit"
                             .formatted(kind));
+        }
+    }
+
+    private static void checkToken(String id, ByteString sha256) {
+        checkTokenId(id);
+        if (sha256.size() != SHA256_BYTES) {
+            throw new InvalidRequest(
+                    "sha256 is %d bytes; it must be %d".formatted(sha256.size(), SHA256_BYTES));
         }
     }
 

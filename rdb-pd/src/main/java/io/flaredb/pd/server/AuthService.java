@@ -12,10 +12,12 @@ import io.flaredb.proto.auth.CreateTokenResponse;
 import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.DeleteRoleRequest;
 import io.flaredb.proto.auth.DeleteUserRequest;
+import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.GetPolicyRequest;
 import io.flaredb.proto.auth.GetPolicyResponse;
 import io.flaredb.proto.auth.GrantPermissionRequest;
 import io.flaredb.proto.auth.GrantRoleRequest;
+import io.flaredb.proto.auth.ImportPolicyRequest;
 import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.auth.RevokePermissionRequest;
 import io.flaredb.proto.auth.RevokeRoleRequest;
@@ -77,6 +79,24 @@ final class AuthService extends AuthGrpc.AuthImplBase {
                     driver.requireCluster(request.getClusterId());
                     return driver.policyAdmin().describe();
                 });
+    }
+
+    @Override
+    public void exportPolicy(
+            GetPolicyRequest request, StreamObserver<ExportPolicyResponse> observer) {
+        PlacementDriverService.respond(
+                node,
+                observer,
+                driver -> {
+                    driver.requireCluster(request.getClusterId());
+                    return driver.policyAdmin().export();
+                });
+    }
+
+    @Override
+    public void importPolicy(
+            ImportPolicyRequest request, StreamObserver<PolicyChangeResponse> observer) {
+        change(request, observer);
     }
 
     @Override
@@ -167,11 +187,12 @@ final class AuthService extends AuthGrpc.AuthImplBase {
             return;
         }
         StreamObserver<R> call = PlacementDriverService.cancellable(observer);
+        String caller = CallerIdentity.current().userName();
         Supplier<R> work =
                 () -> {
                     try {
                         PlacementDriver driver = node.confirmLeadership().join();
-                        AccessPolicy policy = driver.policyAdmin().change(request);
+                        AccessPolicy policy = driver.policyAdmin().change(request, caller);
                         return toResponse.apply(
                                 policy,
                                 driver.policyPusher().push(policy, node.advertisedAddress()));

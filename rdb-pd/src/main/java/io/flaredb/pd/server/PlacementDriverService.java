@@ -9,6 +9,8 @@ import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.AddMemberResponse;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.AllocatePeerIdResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -345,6 +347,11 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                     driver.requireCluster(request.getClusterId());
                     return driver.scheduling().config();
                 });
+    }
+
+    @Override
+    public void advanceTso(AdvanceTsoRequest request, StreamObserver<AdvanceTsoResponse> observer) {
+        submitWrite(request, observer, driver -> driver.advanceTso(request));
     }
 
     @Override

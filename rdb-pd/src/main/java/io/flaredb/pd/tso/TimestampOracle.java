@@ -52,8 +52,7 @@ public final class TimestampOracle implements AutoCloseable {
     private final AtomicLong next;
 
     /**
-     * The durable exclusive bound on allocations. After startup, only the extender thread writes
-     * it.
+     * The durable exclusive bound on allocations. After startup, only {@link #raiseMark} writes it.
      */
     private volatile long highWaterMark;
 
@@ -164,6 +163,18 @@ public final class TimestampOracle implements AutoCloseable {
         }
     }
 
+    /**
+     * Skips the timestamps below {@code floor}, and allocates one. Blocks until the new mark is
+     * durable. Other allocations may fail meanwhile.
+     *
+     * @throws RuntimeException if the mark cannot be written
+     */
+    public long advanceTo(long floor) {
+        next.accumulateAndGet(floor, TimestampOracle::maxUnsigned);
+        raiseMark();
+        return allocate(1);
+    }
+
     /** Returns how far the next timestamp is ahead of the clock. It is 0 after {@link #close}. */
     public long aheadMillis() {
         long first = next.get();
@@ -217,7 +228,7 @@ public final class TimestampOracle implements AutoCloseable {
         }
     }
 
-    private void raiseMark() {
+    private synchronized void raiseMark() {
         long from = next.get();
         if (from == END) {
             return; // Closed. Persisting END would leave no timestamps after a restart.

@@ -11,6 +11,7 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.auth.PushPolicyRequest;
+import io.flaredb.proto.auth.Role;
 import io.flaredb.proto.auth.Token;
 import io.flaredb.rpc.BoundedDecoder;
 import java.nio.ByteBuffer;
@@ -110,6 +111,34 @@ class PolicyEditorTest {
         assertThat(later.finish().getUsers(0).getTokensList())
                 .extracting(Token::getId)
                 .containsExactly("fresh");
+    }
+
+    @Test
+    void importKeepsTheCallerAnAdministratorWithoutPromotingOthers() {
+        PolicyEditor source = new PolicyEditor(AccessPolicy.getDefaultInstance(), NOW);
+        source.createRole("ops");
+        source.createRole("restore-admin");
+        source.createUser("carol", List.of("ops", "restore-admin"));
+        source.createToken("carol", "old", hash(1), 0);
+        Grant admin = Grant.newBuilder().setPermission(Permission.PERMISSION_ADMIN).build();
+        editor.createRole("ops");
+        editor.grantPermission("ops", admin);
+        editor.createUser("carol", List.of("ops"));
+        editor.createToken("carol", "new", hash(2), 0);
+
+        editor.importPolicy(source.finish(), "carol");
+
+        AccessPolicy policy = editor.finish();
+        assertThat(policy.getRolesList())
+                .filteredOn(role -> role.getGrantsList().contains(admin))
+                .extracting(Role::getName)
+                .containsExactly("restore-admin-2");
+        assertThat(policy.getUsers(0).getRolesList()).containsExactly("restore-admin-2");
+        assertThat(policy.getUsers(0).getTokensList())
+                .extracting(Token::getId)
+                .containsExactly("new");
+        editor.importPolicy(source.finish(), "carol");
+        assertThat(editor.finish()).isEqualTo(policy);
     }
 
     @Test

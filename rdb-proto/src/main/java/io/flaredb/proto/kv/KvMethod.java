@@ -305,6 +305,23 @@ public final class KvMethod<Q, R> {
                     SnapshotStepResponse::hasRegionError,
                     SnapshotStepResponse::getRegionError);
 
+    public static final KvMethod<GetRestoreStateRequest, GetRestoreStateResponse>
+            GET_RESTORE_STATE =
+                    define(
+                            Kind.READ,
+                            FlareKvGrpc.getGetRestoreStateMethod(),
+                            GetRestoreStateRequest::getContext,
+                            GetRestoreStateResponse::hasRegionError,
+                            GetRestoreStateResponse::getRegionError);
+
+    public static final KvMethod<RestoreRegionRequest, RestoreRegionResponse> RESTORE_REGION =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getRestoreRegionMethod(),
+                    RestoreRegionRequest::getContext,
+                    RestoreRegionResponse::hasRegionError,
+                    RestoreRegionResponse::getRegionError);
+
     public static final KvMethod<LeaseGrantRequest, LeaseGrantResponse> LEASE_GRANT =
             define(
                     Kind.WRITE,

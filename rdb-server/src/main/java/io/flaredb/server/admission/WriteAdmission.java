@@ -4,6 +4,7 @@ import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -57,6 +58,9 @@ public final class WriteAdmission {
             Executor executor,
             @Nullable Duration remaining,
             Function<ApplyResult, R> toResult) {
+        if (region.isRestoring() && !isAllowedDuringRestore(command)) {
+            region.checkNotRestoring();
+        }
         int sizeBytes = RaftCommandCodec.sizeOf(command);
         checkDiskSpace(region, command, sizeBytes);
         RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, command.isRenewal());
@@ -71,6 +75,14 @@ public final class WriteAdmission {
                                         region.descriptor(), sizeBytes, remaining, proposal);
         return region.propose(
                 command, epochVersion, executor, gate, () -> reserved.release(sizeBytes), toResult);
+    }
+
+    private static boolean isAllowedDuringRestore(RaftCommand.ClientCommand command) {
+        return switch (command) {
+            case RaftCommand.Write write -> RestorePhase.alwaysAllows(write.command());
+            case RaftCommand.IdempotentWrite write -> RestorePhase.alwaysAllows(write.command());
+            case RaftCommand.ResolveWrite _ -> true;
+        };
     }
 
     /** Lets only commands that add no data use the reserved disk space. */

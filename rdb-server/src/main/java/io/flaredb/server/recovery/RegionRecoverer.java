@@ -218,6 +218,7 @@ public final class RegionRecoverer {
                     Command.RawPut _,
                     Command.RawPutAll _,
                     Command.RawDelete _,
+                    Command.Restore _,
                     Command.RawDeleteRange _ ->
                     Stream.empty();
         };

@@ -8,6 +8,7 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -53,6 +54,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
+    private static final Duration RESTORING_BACKOFF = Duration.ofMillis(100);
 
     private final StorageEngine engine;
     private final RegionId id;
@@ -403,6 +405,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @see #checkSpaceForData
      */
     public CompletableFuture<Long> confirmWritable() {
+        checkNotRestoring();
         checkSpaceForData();
         return readIndex(Consistency.READ_INDEX);
     }
@@ -565,6 +568,24 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         if (membershipAssumed || engine.replicas().log(id).lastIndex() == 0) {
             throw RegionErrors.regionNotFound(id.value());
         }
+    }
+
+    /**
+     * Rejects a request while a restore is filling the region. Never blocks.
+     *
+     * @throws RegionException ServerIsBusy
+     */
+    public void checkNotRestoring() {
+        if (isRestoring()) {
+            throw RegionErrors.serverIsBusy(
+                    RESTORING_BACKOFF,
+                    "a backup is being restored; if that was interrupted, repeat 'flaredb backup restore'");
+        }
+    }
+
+    /** Returns whether a restore has closed the region. */
+    public boolean isRestoring() {
+        return !RestorePhase.of(engine.applyState(id)).isServing();
     }
 
     /** Returns whether the log still has its first entry. */

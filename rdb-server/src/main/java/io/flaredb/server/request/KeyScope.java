@@ -22,6 +22,7 @@ sealed interface KeyScope {
             case Command.RangeCommand ranged -> new WholeRange(ranged.range());
             case Command.LeaseCommand _, Command.TransactionCommand _ ->
                     new Routing(new Keys(command.keys()));
+            case Command.Restore _ -> new Routing(new Keys(command.keys()));
             case Command.RawPutAll _, Command.CasBatch _, Command.RejectEndedLease _ ->
                     new Keys(command.keys());
         };

@@ -94,6 +94,7 @@ public final class KvHandler {
                         environment.clock());
         this.authorizer = new KvAuthorizer(environment.accessControl());
         new LeaseOperations(engine, authorizer, leases).addTo(operations);
+        new RestoreOperations(engine, authorizer, environment.meterRegistry()).addTo(operations);
         new TransactionOperations(transactions, authorizer).addTo(operations);
         new SnapshotOperations(snapshots, snapshotSteps, authorizer).addTo(operations);
         this.slowLog =

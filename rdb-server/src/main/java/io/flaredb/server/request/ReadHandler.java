@@ -64,8 +64,17 @@ final class ReadHandler {
             }
         }
 
+        /** A restore can begin or end during a read, so the read checks before and after. */
+        private void checkNotRestoring() {
+            if (!(read.scope() instanceof KeyScope.Routing)) {
+                region.checkNotRestoring();
+            }
+        }
+
         <T extends @Nullable Object> T run(Function<RegionPeer, T> source) {
+            checkNotRestoring();
             T response = source.apply(region);
+            checkNotRestoring();
             region.checkDataUnchanged(snapshotInstalls, epochVersion);
             return response;
         }

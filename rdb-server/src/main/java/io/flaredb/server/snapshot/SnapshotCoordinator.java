@@ -109,6 +109,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
         var handle =
                 new SnapshotHandle(owner, checkId(request.getHandleId()), lifetime, privileged);
         RegionPeer first = firstRegion(request.getContext());
+        first.checkNotRestoring();
         Set<SnapshotHandle> waiting = waitingResults().keySet();
         Pending<Long> earlier = openings.get(handle);
         if (earlier == null) {

@@ -144,6 +144,7 @@ public final class SnapshotParticipant implements AutoCloseable {
 
     /** Does the slow work, and detects an unavailable region, before any region is held. */
     private CompletableFuture<Long> prepare(RegionPeer region, SnapshotStepRequest request) {
+        region.checkNotRestoring();
         LeaderTenure tenure = region.requireTenure();
         region.checkEpoch(
                 request.getContext().getRegionEpoch()); // the response has the tenure's range
@@ -182,6 +183,7 @@ public final class SnapshotParticipant implements AutoCloseable {
         var cut = new RaftCommand.Cut(request.getTimestamp(), handles(request));
         return holdOf(region, request)
                 .hold()
+                .thenRun(region::checkNotRestoring)
                 .thenCompose(_ -> propose(region, cut))
                 .thenRun(() -> {
                     if (region.pins().find(cut.timestamp()) == null) {

@@ -301,6 +301,9 @@ final class WatchDispatcher {
                 failure = notReadable == null ? shuttingDown() : notReadable;
                 return;
             }
+            // A restore that closes the region later changes the version base, which ends the
+            // watch.
+            tenure.peer().checkNotRestoring();
             RegionWatchers region = watchersOf(tenure);
             watcher =
                     new Watcher(

@@ -92,6 +92,25 @@ public final class CasEvaluator {
         return write(key, current, nextVersion(key, current.version()), value, expiry);
     }
 
+    /**
+     * Writes a key of a backup with its original version. The key is absent, or has been written by
+     * the same call before.
+     */
+    public void restore(Bytes key, long version, Bytes value, ExpiryChange expiry) {
+        // Only the expiry index needs the current header, so most keys cost no read.
+        write(
+                key,
+                expiry instanceof ExpiryChange.After ? header(key) : CasHeader.ABSENT,
+                version,
+                value,
+                expiry);
+    }
+
+    /** Sets a region variable. */
+    public void set(RegionVariable variable, long value) {
+        variables = variables.with(variable, value);
+    }
+
     /** Writes the key if it has the expected version. */
     public CasOutcome compareAndSwap(
             Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry) {

@@ -232,6 +232,18 @@ public final class StorageBatch implements AutoCloseable {
         return applyState().versionBase();
     }
 
+    /** Sets a region variable. */
+    public void set(RegionVariable variable, long value) {
+        checkOpen();
+        cas.set(variable, value);
+    }
+
+    /** See {@link CasEvaluator#restore}. */
+    public void restoreVersioned(Bytes key, long version, Bytes value, ExpiryChange expiry) {
+        checkEntry(key, value);
+        cas.restore(key, version, value, expiry);
+    }
+
     /** Deletes a CAS key if it has the expected version. */
     public CasOutcome compareAndDelete(Bytes key, long expectedVersion) {
         checkKey(key);

@@ -1,8 +1,7 @@
 package io.flaredb.storage.meta;
 
 /**
- * A replicated number that belongs to a whole region. It starts at 0, never decreases and is
- * unsigned.
+ * A replicated number that belongs to a whole region. It starts at 0 and is unsigned.
  *
  * <p>Storage, snapshots and checksums cover every variable that is not 0. A new variable needs only
  * a constant here and a {@link StateKey.Kind}. It must stay 0 until every node supports it.
@@ -19,7 +18,16 @@ public enum RegionVariable {
     WATCHED(StateKey.Kind.WATCHED),
 
     /** The timestamp of the last read snapshot. Later transactions must commit above it. */
-    CUT_TIMESTAMP(StateKey.Kind.CUT_TIMESTAMP);
+    CUT_TIMESTAMP(StateKey.Kind.CUT_TIMESTAMP),
+
+    /** The last attempt to restore a backup into the region. */
+    RESTORE_ATTEMPT(StateKey.Kind.RESTORE_ATTEMPT),
+
+    /** The progress of that attempt. */
+    RESTORE_PHASE(StateKey.Kind.RESTORE_PHASE),
+
+    /** The ID of that attempt's backup. */
+    RESTORE_BACKUP(StateKey.Kind.RESTORE_BACKUP);
 
     private final StateKey.Kind kind;
 

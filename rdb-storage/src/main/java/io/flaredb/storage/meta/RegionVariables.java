@@ -54,9 +54,11 @@ public record RegionVariables(Map<RegionVariable, Long> values) {
 
     /** Returns these values with {@code variable} raised to at least {@code value}. */
     public RegionVariables raise(RegionVariable variable, long value) {
-        if (Long.compareUnsigned(value, get(variable)) <= 0) {
-            return this;
-        }
+        return Long.compareUnsigned(value, get(variable)) <= 0 ? this : with(variable, value);
+    }
+
+    /** Returns these values with {@code variable} set to {@code value}. */
+    public RegionVariables with(RegionVariable variable, long value) {
         Map<RegionVariable, Long> next = new EnumMap<>(RegionVariable.class);
         next.putAll(values);
         next.put(variable, value);

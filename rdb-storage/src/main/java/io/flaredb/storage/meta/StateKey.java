@@ -32,12 +32,16 @@ import java.nio.ByteBuffer;
  * 14 lease sequence    [u64 BE]; absent: 0
  * 15 watched           [u64 BE]; absent: 0
  * 16 bounds            see RegionBounds; absent: those in the descriptor
+ * 20 cut timestamp     [u64 BE]; absent: 0
+ * 21 restore attempt   [u64 BE]; absent: 0
+ * 22 restore phase     [u64 BE]; absent: 0
+ * 23 restored backup   [u64 BE]; absent: 0
  * </pre>
  *
- * <p>The apply state of a replicated region (kinds 4, 5 and 11 to 16) is written without the WAL,
- * like the data that it describes, and reaches disk in the same atomic flush. All other keys are
- * written to the WAL and synced. They can share a column family because no key is written both ways
- * while its region is replicated, so WAL replay never changes the apply state.
+ * <p>The apply state of a replicated region (kinds 4, 5 and 11 and above) is written without the
+ * WAL, like the data that it describes, and reaches disk in the same atomic flush. All other keys
+ * are written to the WAL and synced. They can share a column family because no key is written both
+ * ways while its region is replicated, so WAL replay never changes the apply state.
  */
 public record StateKey(RegionId region, Kind kind) {
     private static final int SIZE_BYTES = Long.BYTES + 1;
@@ -63,7 +67,10 @@ public record StateKey(RegionId region, Kind kind) {
         WATCHED(15),
         BOUNDS(16),
         /** See {@link RegionVariable#CUT_TIMESTAMP}. */
-        CUT_TIMESTAMP(20);
+        CUT_TIMESTAMP(20),
+        RESTORE_ATTEMPT(21),
+        RESTORE_PHASE(22),
+        RESTORE_BACKUP(23);
 
         private final int code;
 

@@ -7,8 +7,10 @@ import io.flaredb.client.RawKv;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
+import io.flaredb.client.backup.Backups;
 import io.flaredb.client.internal.administration.AuthClient;
 import io.flaredb.client.internal.administration.ClusterAdmin;
+import io.flaredb.client.internal.backups.BackupClient;
 import io.flaredb.client.internal.blocking.BlockingCasClient;
 import io.flaredb.client.internal.blocking.BlockingLeaseClient;
 import io.flaredb.client.internal.blocking.BlockingRawClient;
@@ -88,6 +90,7 @@ public final class DefaultFlareDb implements FlareDb {
     private final SnapshotClient snapshots;
     private final Cluster cluster;
     private final Auth auth;
+    private final Backups backups;
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
     public static FlareDb connect(String endpoints, FlareDbOptions options) {
@@ -230,6 +233,7 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncTsoClient(backend, direct),
                         new AsyncTsoClient(backend, dispatching));
         this.snapshots = new SnapshotClient(kv, direct, dispatching, casOver, rawOver);
+        this.backups = new BackupClient(backend, direct, this::snapshot);
         this.auth = new AuthClient(backend.auth(), direct);
         this.cluster = new ClusterAdmin(backend, direct);
     }
@@ -288,6 +292,11 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public Cluster cluster() {
         return cluster;
+    }
+
+    @Override
+    public Backups backups() {
+        return backups;
     }
 
     @Override

@@ -6,6 +6,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateTokenResponse;
+import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.GetPolicyRequest;
 import io.flaredb.proto.auth.GetPolicyResponse;
 import io.flaredb.proto.auth.PolicyChangeResponse;
@@ -64,6 +65,14 @@ public final class RemoteAuthBackend implements AuthBackend {
                 request,
                 "a token may have been created, but its secret has been discarded",
                 MIN_ATTEMPT,
+                deadline);
+    }
+
+    @Override
+    public CompletableFuture<ExportPolicyResponse> exportPolicy(Deadline deadline) {
+        return placement.call(
+                AuthGrpc.getExportPolicyMethod(),
+                cluster -> GetPolicyRequest.newBuilder().setClusterId(cluster).build(),
                 deadline);
     }
 }

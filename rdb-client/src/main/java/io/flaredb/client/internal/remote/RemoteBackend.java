@@ -30,6 +30,8 @@ import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.proto.pd.GetConfigRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.ListSchedulersRequest;
@@ -188,6 +190,16 @@ public final class RemoteBackend implements Backend {
     @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return timestamps.next(count, deadline);
+    }
+
+    @Override
+    public CompletableFuture<AdvanceTsoResponse> advanceTso(
+            AdvanceTsoRequest request, Deadline deadline) {
+        return placement.change(
+                PlacementDriverGrpc.getAdvanceTsoMethod(),
+                cluster -> request.toBuilder().setClusterId(cluster).build(),
+                "the timestamps may have been advanced",
+                deadline);
     }
 
     @Override

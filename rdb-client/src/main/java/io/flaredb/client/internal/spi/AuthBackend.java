@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateTokenResponse;
+import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.GetPolicyResponse;
 import io.flaredb.proto.auth.PolicyChangeResponse;
 import io.flaredb.proto.auth.WhoAmIResponse;
@@ -18,6 +19,8 @@ public interface AuthBackend {
     CompletableFuture<WhoAmIResponse> whoAmI(Deadline deadline);
 
     CompletableFuture<GetPolicyResponse> policy(Deadline deadline);
+
+    CompletableFuture<ExportPolicyResponse> exportPolicy(Deadline deadline);
 
     /**
      * Executes a change.

@@ -11,6 +11,8 @@ import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import io.flaredb.proto.pd.AdvanceTsoResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -59,6 +61,9 @@ public interface Backend extends AutoCloseable {
     AuthBackend auth();
 
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
+
+    /** Calls AdvanceTso. The backend fills in the cluster ID. */
+    CompletableFuture<AdvanceTsoResponse> advanceTso(AdvanceTsoRequest request, Deadline deadline);
 
     CompletableFuture<Long> clusterId(Deadline deadline);
 

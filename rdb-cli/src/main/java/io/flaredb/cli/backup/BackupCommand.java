@@ -1,0 +1,266 @@
+package io.flaredb.cli.backup;
+
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.cli.output.Uint64;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.backup.BackupFiles;
+import io.flaredb.client.backup.BackupInfo;
+import io.flaredb.client.backup.BackupOptions;
+import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.client.backup.RestoreOptions;
+import io.flaredb.client.backup.RestoreResult;
+import java.nio.file.Path;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Implements {@code flaredb backup}. */
+@Command(
+        name = "backup",
+        description = "Create, verify and restore backups.",
+        synopsisSubcommandLabel = "COMMAND",
+        subcommands = {
+            BackupCommand.Create.class,
+            BackupCommand.Verify.class,
+            BackupCommand.Show.class,
+            BackupCommand.Restore.class
+        })
+public final class BackupCommand extends CommandGroup {
+    /** Lets a long operation survive elections and write stalls. */
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
+
+    record BackupJson(
+            String id,
+            Uint64 clusterId,
+            Uint64 timestamp,
+            String created,
+            @Nullable String base,
+            long rawKeys,
+            long casKeys,
+            long omittedLeasedKeys,
+            long dataBytes,
+            long storedBytes,
+            int users,
+            int roles) {
+        BackupJson(BackupInfo info) {
+            this(
+                    info.id(),
+                    new Uint64(info.clusterId()),
+                    new Uint64(info.timestamp()),
+                    info.created().toString(),
+                    info.base().map(Path::toString).orElse(null),
+                    info.rawKeys(),
+                    info.casKeys(),
+                    info.omittedLeasedKeys(),
+                    info.dataBytes(),
+                    info.storedBytes(),
+                    info.users(),
+                    info.roles());
+        }
+    }
+
+    record RestoreJson(BackupJson backup, Uint64 versionBase) {}
+
+    static final class Rate extends Converters.Size {
+        Rate() {
+            super(1L << 10, 1L << 40, "1KiB and 1024GiB");
+        }
+    }
+
+    @Command(
+            name = "create",
+            description = "Write a consistent backup while the cluster serves.",
+            footer =
+                    "%nThe backup has both key spaces with versions and TTLs, and the users, roles and token hashes. It omits leases and their keys. The timeout applies to each request; its default is 30s.")
+    static final class Create extends ClientCommand {
+        @Parameters(
+                paramLabel = "DIR",
+                converter = Converters.FilePath.class,
+                description = "A new or empty directory.")
+        private Path directory;
+
+        @Option(
+                names = "--base",
+                paramLabel = "OLDER",
+                converter = Converters.FilePath.class,
+                description = "Store only the changes since this backup. A restore needs both.")
+        private @Nullable Path base;
+
+        @Option(
+                names = "--rate-limit",
+                paramLabel = "SIZE",
+                converter = Rate.class,
+                description = "Read at most this much per second. Default: 128MiB.")
+        private long rateLimit = BackupOptions.DEFAULT.rateLimit();
+
+        @Override
+        protected Duration defaultTimeout() {
+            return REQUEST_TIMEOUT;
+        }
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
+            BackupOptions settings = base == null ? full : full.withBase(base);
+            BackupInfo info =
+                    StageProgressBar.run(
+                            options.environment(),
+                            progress ->
+                                    db.backups()
+                                            .create(directory, settings.withProgress(progress)));
+            if (output.isJson()) {
+                output.json(new BackupJson(info));
+            } else {
+                output.line(
+                        "created %s; wrote %s"
+                                .formatted(summary(info), Table.size(info.storedBytes())));
+                reportOmittedKeys(info, output);
+            }
+            return ExitCode.OK;
+        }
+    }
+
+    @Command(
+            name = "restore",
+            description = "Load a backup into an empty cluster.",
+            footer =
+                    "%nThe cluster serves no keys until all are loaded. The timeout applies to each request; its default is 30s.%n%nExit code 1: the backup is corrupt, or the cluster holds data.%nExit code 6: the restore was interrupted; repeat it.")
+    static final class Restore extends ClientCommand {
+        @Parameters(
+                paramLabel = "DIR",
+                converter = Converters.FilePath.class,
+                description = "The backup's directory.")
+        private Path directory;
+
+        @Option(
+                names = "--above",
+                paramLabel = "NUMBER",
+                converter = Converters.Unsigned64.class,
+                description =
+                        "Continue versions and timestamps above this one. Needed only if they jumped after the backup, as in an unsafe recovery.")
+        private long above;
+
+        @Override
+        protected Duration defaultTimeout() {
+            return REQUEST_TIMEOUT;
+        }
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            RestoreOptions settings = RestoreOptions.DEFAULT.withAbove(above);
+            RestoreResult result =
+                    StageProgressBar.run(
+                            options.environment(),
+                            progress ->
+                                    db.backups()
+                                            .restore(directory, settings.withProgress(progress)));
+            Uint64 versionBase = new Uint64(result.versionBase());
+            if (output.isJson()) {
+                output.json(new RestoreJson(new BackupJson(result.backup()), versionBase));
+            } else {
+                output.line("restored " + summary(result.backup()));
+                output.line("versions and timestamps continue above " + versionBase);
+                reportOmittedKeys(result.backup(), output);
+            }
+            return ExitCode.OK;
+        }
+    }
+
+    /** A command that needs no cluster. */
+    @Command(
+            sortOptions = false,
+            sortSynopsis = false,
+            parameterListHeading = "%nArguments:%n",
+            optionListHeading = "%nOptions:%n")
+    abstract static class OfflineCommand implements Runnable {
+        @Mixin private ClientOptions options;
+
+        @Parameters(
+                paramLabel = "DIR",
+                converter = Converters.FilePath.class,
+                description = "The backup's directory.")
+        private Path directory;
+
+        abstract BackupInfo read(Path directory, BackupProgress progress);
+
+        abstract void print(BackupInfo info, Output output);
+
+        @Override
+        public final void run() {
+            Output output = options.output();
+            BackupInfo info =
+                    StageProgressBar.run(
+                            options.environment(), progress -> read(directory, progress));
+            if (output.isJson()) {
+                output.json(new BackupJson(info));
+            } else {
+                print(info, output);
+            }
+            output.finish();
+        }
+    }
+
+    @Command(
+            name = "verify",
+            description = "Check every file of a backup and of its bases. Needs no cluster.",
+            footer = "%nExit code 1: a file is missing, truncated or corrupt.")
+    static final class Verify extends OfflineCommand {
+        @Override
+        BackupInfo read(Path directory, BackupProgress progress) {
+            return BackupFiles.verify(directory, progress);
+        }
+
+        @Override
+        void print(BackupInfo info, Output output) {
+            output.line("verified " + summary(info));
+        }
+    }
+
+    @Command(
+            name = "show",
+            description = "Describe a backup without reading its data. Needs no cluster.")
+    static final class Show extends OfflineCommand {
+        @Override
+        BackupInfo read(Path directory, BackupProgress progress) {
+            return BackupFiles.describe(directory);
+        }
+
+        @Override
+        void print(BackupInfo info, Output output) {
+            output.line("backup     " + info.id());
+            output.line("cluster    " + Long.toUnsignedString(info.clusterId()));
+            output.line("created    " + info.created());
+            output.line("timestamp  " + Long.toUnsignedString(info.timestamp()));
+            output.line("base       " + info.base().map(Path::toString).orElse("none"));
+            output.line(
+                    "keys       %d raw, %d CAS, %d omitted with their leases"
+                            .formatted(info.rawKeys(), info.casKeys(), info.omittedLeasedKeys()));
+            output.line("data       " + Table.size(info.dataBytes()));
+            output.line("files      " + Table.size(info.storedBytes()));
+            output.line("users      " + info.users());
+            output.line("roles      " + info.roles());
+        }
+    }
+
+    private static String summary(BackupInfo info) {
+        return "backup %s: %d raw and %d CAS keys, %s"
+                .formatted(info.id(), info.rawKeys(), info.casKeys(), Table.size(info.dataBytes()));
+    }
+
+    private static void reportOmittedKeys(BackupInfo info, Output output) {
+        if (info.omittedLeasedKeys() > 0) {
+            output.line(
+                    "keys omitted because they were attached to leases: "
+                            + info.omittedLeasedKeys());
+        }
+    }
+}

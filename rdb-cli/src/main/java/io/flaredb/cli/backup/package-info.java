@@ -1,0 +1,5 @@
+/** The {@code flaredb backup} commands. */
+@NullMarked
+package io.flaredb.cli.backup;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,39 @@
+package io.flaredb.client.backup;
+
+import io.flaredb.client.internal.backups.BackupChain;
+import io.flaredb.client.internal.backups.StoredBackup;
+import java.nio.file.Path;
+
+/**
+ * Reads backups without a cluster. A local I/O error is thrown as {@link
+ * java.io.UncheckedIOException}. Thread-safe.
+ */
+public final class BackupFiles {
+    private BackupFiles() {}
+
+    /**
+     * Reads a backup's manifest and checks the sizes of its files. It reads neither the data nor
+     * the base.
+     *
+     * @throws io.flaredb.client.CorruptionException if a file is missing or truncated, or the
+     *     manifest is corrupt. The message names the file.
+     */
+    public static BackupInfo describe(Path directory) {
+        return StoredBackup.open(directory).describe();
+    }
+
+    /** Verifies a backup without reporting progress. */
+    public static BackupInfo verify(Path directory) {
+        return verify(directory, BackupProgress.NONE);
+    }
+
+    /**
+     * Verifies the checksums of all files of a backup and of its bases.
+     *
+     * @throws io.flaredb.client.CorruptionException if a file is missing, truncated or corrupt, or
+     *     a base is missing or has been replaced. The message names the file or directory.
+     */
+    public static BackupInfo verify(Path directory, BackupProgress progress) {
+        return BackupChain.verify(directory, progress).newest().describe();
+    }
+}

@@ -1,0 +1,34 @@
+package io.flaredb.client.backup;
+
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.Optional;
+
+/**
+ * Describes a backup. The counts cover all that a restore would load, also for an incremental
+ * backup.
+ *
+ * @param id 16 hexadecimal digits
+ * @param clusterId the original cluster, unsigned
+ * @param timestamp the timestamp of the snapshot, unsigned
+ * @param created the start of the backup, by the cluster's clock
+ * @param base the directory in which an incremental backup expects its base
+ * @param omittedLeasedKeys the number of keys that were omitted because they were attached to
+ *     leases
+ * @param dataBytes the size of all keys and values
+ * @param storedBytes the size of the data files, excluding those of the base
+ * @param users the number of users, excluding root
+ */
+public record BackupInfo(
+        String id,
+        long clusterId,
+        long timestamp,
+        Instant created,
+        Optional<Path> base,
+        long rawKeys,
+        long casKeys,
+        long omittedLeasedKeys,
+        long dataBytes,
+        long storedBytes,
+        int users,
+        int roles) {}

@@ -1,0 +1,54 @@
+package io.flaredb.client.backup;
+
+import java.nio.file.Path;
+
+/**
+ * Creates and restores backups. A backup is a directory on the caller's machine with both key
+ * spaces at one timestamp, and the users, roles and token hashes. CAS keys keep their versions and
+ * remaining TTLs. Leases and the keys that are attached to them are omitted. {@link BackupFiles}
+ * reads a backup without a cluster.
+ *
+ * <p>With TLS, the caller must be a cluster administrator. The methods block, and use bounded
+ * memory. The client's timeout applies to each request, not to the whole call. A local I/O error is
+ * thrown as {@link java.io.UncheckedIOException}. Thread-safe.
+ */
+public interface Backups {
+    /** Creates a full backup with the default options. */
+    default BackupInfo create(Path directory) {
+        return create(directory, BackupOptions.DEFAULT);
+    }
+
+    /**
+     * Creates a backup while the cluster serves. It is durable on return. After an exception, its
+     * files have been deleted.
+     *
+     * @param directory must be absent or empty
+     * @throws io.flaredb.client.RequestRejectedException if the directory is not empty, or the base
+     *     is from another cluster or ends a chain of 100 backups
+     * @throws io.flaredb.client.CorruptionException if the base fails {@link BackupFiles#verify}
+     * @throws io.flaredb.client.UnavailableException if a region is unavailable, or the snapshot is
+     *     lost. A snapshot lasts at most 24 hours.
+     */
+    BackupInfo create(Path directory, BackupOptions options);
+
+    /** Restores a backup with the default options. */
+    default RestoreResult restore(Path directory) {
+        return restore(directory, RestoreOptions.DEFAULT);
+    }
+
+    /**
+     * Verifies a backup and then loads it into this cluster, which must have no keys. The cluster
+     * serves no keys until all are loaded. They are durable on return. Later versions and
+     * timestamps are above those of the original cluster; see {@link RestoreOptions#withAbove}.
+     *
+     * <p>The backup's users and roles replace those of the same names. The caller remains an
+     * administrator.
+     *
+     * @throws io.flaredb.client.CorruptionException if the backup fails {@link BackupFiles#verify}
+     * @throws io.flaredb.client.RequestRejectedException if the cluster holds data, or a later
+     *     restore has superseded this one
+     * @throws io.flaredb.client.OutcomeUnknownException if the restore was interrupted; call this
+     *     method again
+     */
+    RestoreResult restore(Path directory, RestoreOptions options);
+}

@@ -1,0 +1,102 @@
+package io.flaredb.client.internal.backups;
+
+import com.google.common.base.Joiner;
+import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.backup.BackupInfo;
+import io.flaredb.client.backup.BackupOptions;
+import io.flaredb.client.backup.Backups;
+import io.flaredb.client.backup.RestoreOptions;
+import io.flaredb.client.backup.RestoreResult;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.snapshot.Snapshot;
+import io.flaredb.client.snapshot.SnapshotLostException;
+import io.flaredb.proto.auth.ExportPolicyResponse;
+import io.flaredb.proto.backup.BackupManifest;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.util.List;
+import java.util.function.Supplier;
+
+/** Implements {@link Backups} for a remote or embedded backend. Thread-safe. */
+public final class BackupClient implements Backups {
+    private static final long FILE_BYTES = 64L << 20;
+
+    private final BackupRpcs cluster;
+    private final Supplier<Snapshot> snapshots;
+
+    public BackupClient(Backend backend, OperationRunner runner, Supplier<Snapshot> snapshots) {
+        this.cluster = new BackupRpcs(backend, runner);
+        this.snapshots = snapshots;
+    }
+
+    @Override
+    public BackupInfo create(Path directory, BackupOptions options) {
+        try (BackupDirectoryWriter out = new BackupDirectoryWriter(directory, FILE_BYTES)) {
+
+            BackupManifest.Builder manifest =
+                    BackupManifest.newBuilder()
+                            .setId(new SecureRandom().nextLong(1, Long.MAX_VALUE))
+                            .setClusterId(cluster.clusterId());
+            BackupChain base = new BackupChain(List.of());
+            if (options.base().isPresent()) {
+                base = BackupChain.verify(options.base().get(), options.progress());
+                checkBase(base, manifest.getClusterId());
+                manifest.setBaseId(base.newest().manifest().getId())
+                        .setBasePath(
+                                Joiner.on('/')
+                                        .join(
+                                                out.directory()
+                                                        .relativize(base.newest().directory())));
+            }
+            ExportPolicyResponse exported = cluster.exportPolicy();
+            manifest.setPolicy(exported.getPolicy()).setCreatedMs(exported.getClockMs());
+            try (Snapshot snapshot = snapshots.get();
+                    ChainReader older = new ChainReader(base)) {
+                manifest.setTimestamp(snapshot.timestamp()).setHighestVersion(highestVersion());
+                new SnapshotCopier(snapshot, new DeltaWriter(older, out), manifest, options).run();
+            }
+            return out.commit(manifest).describe();
+        } catch (SnapshotLostException e) {
+            throw new UnavailableException(
+                    "the backup has lost its snapshot, because all replicas of a region restarted or moved, or the snapshot expired; repeat the backup",
+                    e);
+        } catch (IOException e) {
+            throw BackupErrors.failed("write the backup", directory, e);
+        }
+    }
+
+    private static void checkBase(BackupChain chain, long clusterId) {
+        StoredBackup base = chain.newest();
+        if (base.manifest().getClusterId() != clusterId) {
+            throw new RequestRejectedException(
+                    "the base %s is a backup of cluster %s, but this is cluster %s; create a full backup"
+                            .formatted(
+                                    base.directory(),
+                                    Long.toUnsignedString(base.manifest().getClusterId()),
+                                    Long.toUnsignedString(clusterId)));
+        }
+        if (chain.backups().size() == BackupChain.MAX_LENGTH) {
+            throw new RequestRejectedException(
+                    "the base %s ends a chain of %d backups, which is the maximum; choose an older base or create a full backup"
+                            .formatted(base.directory(), BackupChain.MAX_LENGTH));
+        }
+    }
+
+    private long highestVersion() {
+        return UnsignedLongs.max(
+                cluster.regions().stream()
+                        .mapToLong(BackupRpcs.RegionState::highestVersion)
+                        .toArray());
+    }
+
+    @Override
+    public RestoreResult restore(Path directory, RestoreOptions options) {
+        return new RestoreAttempt(
+                        cluster, BackupChain.verify(directory, options.progress()), options)
+                .run();
+    }
+}

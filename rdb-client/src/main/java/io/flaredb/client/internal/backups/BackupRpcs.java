@@ -1,0 +1,117 @@
+package io.flaredb.client.internal.backups;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.auth.AuthGrpc;
+import io.flaredb.proto.auth.ExportPolicyResponse;
+import io.flaredb.proto.auth.ImportPolicyRequest;
+import io.flaredb.proto.kv.GetRestoreStateRequest;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RestoreRegionRequest;
+import io.flaredb.proto.kv.RestoreStatus;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.LongFunction;
+
+/** Sends the requests of a backup or restore. Each has the client's timeout. Thread-safe. */
+record BackupRpcs(Backend backend, OperationRunner runner) {
+    /** A region and its response to GetRestoreState. */
+    record RegionState(KeyRange range, RestoreStatus status, boolean hasData, long highestVersion) {
+        boolean isIn(RestoreStatus.Phase phase) {
+            return status.getPhase() == phase;
+        }
+    }
+
+    /** Reads the state of every region, in key order. */
+    List<RegionState> regions() {
+        List<RegionState> regions = new ArrayList<>();
+        Bytes start = Bytes.EMPTY;
+        do {
+            RegionState region = regionAt(start);
+            regions.add(region);
+            start = region.range().endExclusive();
+        } while (!start.isEmpty());
+        return regions;
+    }
+
+    private RegionState regionAt(Bytes key) {
+        return call(deadline ->
+                backend.kv()
+                        .read(
+                                KvMethod.GET_RESTORE_STATE,
+                                key,
+                                region ->
+                                        GetRestoreStateRequest.newBuilder()
+                                                .setContext(region.context())
+                                                .build(),
+                                (region, state) ->
+                                        new RegionState(
+                                                region.range(),
+                                                state.getStatus(),
+                                                state.getHasData(),
+                                                state.getHighestVersion()),
+                                deadline));
+    }
+
+    /** Sends a step to the region that has exactly this range. */
+    CompletableFuture<RestoreStatus> send(KeyRange range, RestoreRegionRequest step) {
+        Function<RegionRef, RestoreRegionRequest> request =
+                region -> {
+                    if (!region.range().equals(range)) {
+                        throw new UnavailableException(
+                                "the range of region " + region.regionId() + " has changed");
+                    }
+                    return step.toBuilder().setContext(region.context()).build();
+                };
+        return runner.start(deadline ->
+                backend.kv()
+                        .read(
+                                KvMethod.RESTORE_REGION,
+                                range.startInclusive(),
+                                request,
+                                (region, response) -> response.getStatus(),
+                                deadline));
+    }
+
+    long clusterId() {
+        return call(backend::clusterId);
+    }
+
+    long timestamp() {
+        return call(deadline -> backend.timestamps(1, deadline)).first();
+    }
+
+    long advanceTso(AdvanceTsoRequest request) {
+        return call(deadline -> backend.advanceTso(request, deadline)).getTimestamp();
+    }
+
+    ExportPolicyResponse exportPolicy() {
+        return call(backend.auth()::exportPolicy);
+    }
+
+    void importPolicy(AccessPolicy policy, long requestId) {
+        LongFunction<ImportPolicyRequest> request =
+                cluster ->
+                        ImportPolicyRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setPolicy(policy)
+                                .build();
+        call(deadline ->
+                backend.auth().change(AuthGrpc.getImportPolicyMethod(), request, deadline));
+    }
+
+    private <T> T call(Function<Deadline, CompletableFuture<T>> request) {
+        return FutureWaiter.read(runner.start(request));
+    }
+}

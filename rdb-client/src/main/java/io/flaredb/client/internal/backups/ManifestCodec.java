@@ -1,0 +1,58 @@
+package io.flaredb.client.internal.backups;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.proto.backup.BackupManifest;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.zip.CRC32C;
+
+/**
+ * Encodes and decodes a manifest file: {@code ["FLAREBAK"][u32 format][BackupManifest][u32 CRC32C
+ * of all before]}.
+ */
+final class ManifestCodec {
+    /** Enough for the largest access policy and for 64 TiB of data files. */
+    static final int MAX_BYTES = 16 << 20;
+
+    private static final long MAGIC = 0x464c41524542414bL;
+    private static final int FORMAT = 1;
+    private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
+
+    private ManifestCodec() {}
+
+    static byte[] encode(BackupManifest manifest) {
+        ByteBuffer out =
+                ByteBuffer.allocate(HEADER_BYTES + manifest.getSerializedSize() + Integer.BYTES);
+        out.putLong(MAGIC).putInt(FORMAT).put(manifest.toByteArray());
+        return out.putInt(checksum(out.array(), out.position())).array();
+    }
+
+    static BackupManifest decode(Path file, byte[] content) {
+        ByteBuffer in = ByteBuffer.wrap(content);
+        int end = content.length - Integer.BYTES;
+        if (end < HEADER_BYTES || in.getLong() != MAGIC) {
+            throw BackupErrors.corrupt(file, "it has no manifest header");
+        }
+        if (in.getInt(end) != checksum(content, end)) {
+            throw BackupErrors.corrupt(file, "its checksum does not match");
+        }
+        int format = in.getInt();
+        if (format != FORMAT) {
+            throw new RequestRejectedException(
+                    "backup file %s has format %d, but this release reads format %d; upgrade FlareDB"
+                            .formatted(file, format, FORMAT));
+        }
+        try {
+            return BackupManifest.parseFrom(in.limit(end));
+        } catch (InvalidProtocolBufferException e) {
+            throw BackupErrors.corrupt(file, "it cannot be parsed");
+        }
+    }
+
+    private static int checksum(byte[] content, int size) {
+        CRC32C crc = new CRC32C();
+        crc.update(content, 0, size);
+        return (int) crc.getValue();
+    }
+}

@@ -1,0 +1,192 @@
+package io.flaredb.client.internal.backups;
+
+import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.client.backup.RestoreOptions;
+import io.flaredb.client.backup.RestoreResult;
+import io.flaredb.client.internal.backups.BackupRpcs.RegionState;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.kv.RestoreRegionRequest;
+import io.flaredb.proto.kv.RestoreRegionRequest.Begin;
+import io.flaredb.proto.kv.RestoreRegionRequest.Cancel;
+import io.flaredb.proto.kv.RestoreRegionRequest.Close;
+import io.flaredb.proto.kv.RestoreRegionRequest.Load;
+import io.flaredb.proto.kv.RestoreRegionRequest.Open;
+import io.flaredb.proto.kv.RestoreStatus;
+import io.flaredb.proto.kv.RestoreStatus.Phase;
+import io.flaredb.proto.pd.AdvanceTsoRequest;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Restores a verified backup: closes all regions, checks that they are empty, loads them and opens
+ * them. Not thread-safe.
+ *
+ * <p>Opening the first region commits the attempt. Before that, a later attempt discards its data.
+ * After that, a later attempt only opens the remaining regions. Every step visits the first region
+ * first, so that region decides between concurrent attempts.
+ */
+final class RestoreAttempt {
+    private final BackupRpcs cluster;
+    private final BackupChain chain;
+    private final BackupManifest manifest;
+    private final RestoreOptions options;
+    private final long attempt;
+
+    RestoreAttempt(BackupRpcs cluster, BackupChain chain, RestoreOptions options) {
+        this.cluster = cluster;
+        this.chain = chain;
+        this.manifest = chain.newest().manifest();
+        this.options = options;
+        this.attempt = cluster.timestamp();
+    }
+
+    RestoreResult run() {
+        List<RegionState> regions = cluster.regions();
+        try {
+            return new RestoreResult(chain.newest().describe(), resumeOrRestore(regions));
+        } catch (UnavailableException | OutcomeUnknownException e) {
+            throw new OutcomeUnknownException(
+                    "the restore was interrupted, and the cluster may serve no keys until it is repeated: "
+                            + e.getMessage(),
+                    e);
+        }
+    }
+
+    private long resumeOrRestore(List<RegionState> regions) {
+        RestoreStatus first = regions.get(0).status();
+        List<RegionState> unopened =
+                regions.stream()
+                        .filter(region ->
+                                region.isIn(Phase.LOADING)
+                                        && region.status().getAttempt() == first.getAttempt())
+                        .toList();
+        if (first.getPhase() != Phase.RESTORED || unopened.isEmpty()) {
+            return restore(regions);
+        }
+        open(unopened, first.getAttempt());
+        return first.getBackupId() == manifest.getId() && first.getVersionBase() >= options.above()
+                ? first.getVersionBase()
+                : restore(cluster.regions());
+    }
+
+    /** Returns the version base. */
+    private long restore(List<RegionState> regions) {
+        requireEmpty(regions); // so that a cluster in use is not closed at all
+        for (RegionState region : regions) {
+            Close.Builder close =
+                    Close.newBuilder()
+                            .setBackupId(manifest.getId())
+                            .setRestoredAttempt(
+                                    region.isIn(Phase.RESTORED) ? region.status().getAttempt() : 0);
+            FutureWaiter.read(send(region.range(), step(attempt).setClose(close), Phase.CLOSED));
+        }
+        requireEmpty(cluster.regions()); // no write can follow this check
+
+        long versionBase =
+                cluster.advanceTso(
+                        AdvanceTsoRequest.newBuilder()
+                                .setSourceHighest(
+                                        UnsignedLongs.max(
+                                                manifest.getTimestamp(),
+                                                manifest.getHighestVersion()))
+                                .setSourceClockMs(manifest.getCreatedMs())
+                                .setAbove(options.above())
+                                .build());
+        sendToEach(
+                regions,
+                step(attempt).setBegin(Begin.newBuilder().setVersionBase(versionBase)),
+                Phase.LOADING);
+        load(regions);
+        cluster.importPolicy(manifest.getPolicy(), attempt);
+        open(regions, attempt);
+        return versionBase;
+    }
+
+    /** If the cluster holds data, reopens the regions that any attempt has closed, and throws. */
+    private void requireEmpty(List<RegionState> regions) {
+        if (regions.stream().noneMatch(region -> region.hasData() && !region.isIn(Phase.LOADING))) {
+            return;
+        }
+        for (RegionState region : regions) {
+            if (region.isIn(Phase.CLOSED)) {
+                FutureWaiter.read(
+                        cluster.send(
+                                region.range(),
+                                step(region.status().getAttempt())
+                                        .setCancel(Cancel.getDefaultInstance())
+                                        .build()));
+            }
+        }
+        RegionState first = regions.get(0);
+        String origin =
+                first.isIn(Phase.RESTORED)
+                        ? " (its restore of the backup %s is complete)"
+                                .formatted(StoredBackup.formatId(first.status().getBackupId()))
+                        : "";
+        throw new RequestRejectedException(
+                "the cluster holds data"
+                        + origin
+                        + "; a backup can only be restored into an empty cluster");
+    }
+
+    private void load(List<RegionState> regions) {
+        LoadPipeline pipeline =
+                new LoadPipeline(
+                        regions.stream().map(RegionState::range).toList(),
+                        (range, entries) ->
+                                send(
+                                        range,
+                                        step(attempt)
+                                                .setLoad(Load.newBuilder().addAllEntries(entries)),
+                                        Phase.LOADING),
+                        bytes ->
+                                options.progress()
+                                        .onProgress(
+                                                BackupProgress.Stage.LOAD,
+                                                bytes,
+                                                manifest.getDataBytes()));
+        try (ChainReader entries = new ChainReader(chain)) {
+            entries.forEachRemaining(pipeline::add);
+        }
+        long loadedBytes = pipeline.finish();
+        if (loadedBytes != manifest.getDataBytes()) {
+            throw BackupErrors.corrupt(
+                    chain.newest().directory().resolve(StoredBackup.MANIFEST),
+                    "it lists %d bytes of data, but the files have %d"
+                            .formatted(manifest.getDataBytes(), loadedBytes));
+        }
+    }
+
+    private void open(List<RegionState> regions, long loadedBy) {
+        sendToEach(regions, step(loadedBy).setOpen(Open.getDefaultInstance()), Phase.RESTORED);
+    }
+
+    private static RestoreRegionRequest.Builder step(long attempt) {
+        return RestoreRegionRequest.newBuilder().setAttempt(attempt);
+    }
+
+    private void sendToEach(
+            List<RegionState> regions, RestoreRegionRequest.Builder step, Phase expected) {
+        regions.forEach(region -> FutureWaiter.read(send(region.range(), step, expected)));
+    }
+
+    /** Sends a step, and fails if the region has ignored it. */
+    private CompletableFuture<Void> send(
+            KeyRange range, RestoreRegionRequest.Builder step, Phase expected) {
+        RestoreRegionRequest request = step.build();
+        return cluster.send(range, request)
+                .thenAccept(status -> {
+                    if (status.getAttempt() != request.getAttempt()
+                            || status.getPhase() != expected) {
+                        throw new RequestRejectedException(
+                                "another restore of this cluster has superseded this one");
+                    }
+                });
+    }
+}

@@ -1,0 +1,180 @@
+package io.flaredb.client.internal.backups;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.common.collect.Lists;
+import com.google.protobuf.ByteString;
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.backup.BackupFiles;
+import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.kv.BackupEntry;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.List;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Writes and reads the files of backups, without a cluster. */
+class BackupFilesTest {
+    @TempDir Path root;
+    private long nextId = 1;
+
+    enum Damage {
+        FLIP_BIT,
+        TRUNCATE,
+        EMPTY,
+        EXTEND,
+        DELETE
+    }
+
+    @Test
+    void everyBackupOfAChainYieldsItsOwnEntries() throws IOException {
+        Random random = new Random(1);
+        String base = null;
+        for (int round = 0; round < 12; round++) {
+            Set<BackupEntry> entries = new TreeSet<>(ChainReader.ORDER);
+            for (int i = 0; i < round % 4 * 20; i++) {
+                int version = random.nextInt(3);
+                entries.add(
+                        BackupEntry.newBuilder()
+                                .setKey(
+                                        ByteString.copyFrom(
+                                                new byte[] {(byte) (16 * random.nextInt(16))}))
+                                .setValue(ByteString.copyFromUtf8("v".repeat(random.nextInt(3))))
+                                .setVersion(version)
+                                .setTtlMs(version == 0 ? 0 : random.nextInt(2))
+                                .build());
+            }
+            write("b" + round, base, entries);
+            base = "b" + round;
+
+            assertThat(read(chain(base))).containsExactlyElementsOf(entries);
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void namesTheDamagedFileOfABackupOrItsBase(Damage damage) throws IOException {
+        write("full", null, entries("a"));
+        write("next", "full", entries("b"));
+        for (String name :
+                List.of("full/MANIFEST", "full/000001.data", "next/MANIFEST", "next/000002.data")) {
+            Path file = root.resolve(name);
+            byte[] intact = Files.readAllBytes(file);
+            switch (damage) {
+                case FLIP_BIT -> flipBit(file);
+                case TRUNCATE -> Files.write(file, Arrays.copyOf(intact, intact.length - 1));
+                case EMPTY -> Files.write(file, new byte[0]);
+                case EXTEND -> Files.write(file, Arrays.copyOf(intact, intact.length + 1));
+                case DELETE -> Files.delete(file);
+            }
+
+            assertThatThrownBy(() -> chain("next"))
+                    .isInstanceOf(CorruptionException.class)
+                    .hasMessageContaining(name);
+            Files.write(file, intact);
+        }
+    }
+
+    @Test
+    void detectsAChangeAfterTheVerification() throws IOException {
+        write("full", null, entries("a"));
+        BackupChain verified = chain("full");
+        flipBit(root.resolve("full/000002.data"));
+
+        assertThatThrownBy(() -> read(verified)).hasMessageContaining("000002.data is corrupt");
+    }
+
+    @Test
+    void namesAMissingOrReplacedBase() throws IOException {
+        write("full", null, entries("a"));
+        write("next", "full", entries("b"));
+        Files.move(root.resolve("full"), root.resolve("elsewhere"));
+
+        assertThatThrownBy(() -> chain("next"))
+                .hasMessageContainingAll("base 0000000000000001", "full, which does not exist");
+        assertThat(BackupFiles.describe(root.resolve("next")).base())
+                .contains(root.toRealPath().resolve("full"));
+        write("full", null, entries("a"));
+        assertThatThrownBy(() -> chain("next")).hasMessageContaining("0000000000000003 instead");
+    }
+
+    @Test
+    void onlyTheOwnerCanReadABackup() throws IOException {
+        write("full", null, entries("a"));
+
+        for (String name : List.of("full", "full/MANIFEST", "full/000001.data")) {
+            assertThat(
+                            PosixFilePermissions.toString(
+                                    Files.getPosixFilePermissions(root.resolve(name))))
+                    .endsWith("------");
+        }
+    }
+
+    @Test
+    void neverOverwritesABackup() throws IOException {
+        write("full", null, entries("a"));
+
+        assertThatThrownBy(() -> write("full", null, entries("b")))
+                .hasMessageContaining("not an empty directory");
+        assertThat(read(chain("full"))).isEqualTo(entries("a"));
+    }
+
+    private static void flipBit(Path file) throws IOException {
+        byte[] content = Files.readAllBytes(file);
+        content[content.length / 2] ^= 1;
+        Files.write(file, content);
+    }
+
+    /** Returns entries that fill one data file each. */
+    private static List<BackupEntry> entries(String value) {
+        return Stream.of("k", "l")
+                .map(key ->
+                        BackupEntry.newBuilder()
+                                .setKey(ByteString.copyFromUtf8(key))
+                                .setValue(ByteString.copyFromUtf8(value.repeat(200)))
+                                .build())
+                .toList();
+    }
+
+    private BackupChain chain(String name) {
+        return BackupChain.verify(root.resolve(name), BackupProgress.NONE);
+    }
+
+    private static List<BackupEntry> read(BackupChain chain) {
+        try (ChainReader reader = new ChainReader(chain)) {
+            return Lists.newArrayList(reader);
+        }
+    }
+
+    private void write(String name, @Nullable String base, Collection<BackupEntry> entries)
+            throws IOException {
+        BackupChain older = base == null ? new BackupChain(List.of()) : chain(base);
+        BackupManifest.Builder manifest = BackupManifest.newBuilder().setId(nextId++);
+        if (base != null) {
+            manifest.setBaseId(older.newest().manifest().getId()).setBasePath("../" + base);
+        }
+        try (BackupDirectoryWriter out = new BackupDirectoryWriter(root.resolve(name), 200);
+                ChainReader reader = new ChainReader(older)) {
+            DeltaWriter delta = new DeltaWriter(reader, out);
+            for (BackupEntry entry : entries) {
+                delta.add(entry);
+            }
+            delta.finish();
+            out.commit(manifest);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+package io.flaredb.kv.command;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.SizeLimits;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a {@link Command.Restore} does. Every step is idempotent. {@code RestoreRegionRequest} in
+ * {@code kvrpc.proto} describes them.
+ */
+public sealed interface RestoreStep {
+    /** Stops serving, and deletes the entries that an interrupted attempt has loaded. */
+    record Close(long backupId, long restoredAttempt) implements RestoreStep {}
+
+    /** Reverts {@link Close}. */
+    record Cancel() implements RestoreStep {}
+
+    /** Raises the version base, and starts accepting entries. */
+    record Begin(long versionBase) implements RestoreStep {}
+
+    /** Writes entries of the backup. */
+    record Load(List<Entry> entries) implements RestoreStep {
+        public Load {
+            entries = List.copyOf(entries);
+        }
+    }
+
+    /** Starts serving the loaded entries. */
+    record Open() implements RestoreStep {}
+
+    /**
+     * A key of a backup. It is validated on construction, so that a load never fails halfway.
+     *
+     * @param version 0 for a raw key
+     * @param ttlMillis 0 if the key does not expire
+     */
+    record Entry(Bytes key, long version, long ttlMillis, Bytes value) {
+        public Entry {
+            reject(SizeLimits.keyProblem(key.size()));
+            reject(SizeLimits.valueProblem(value.size()));
+            reject(ttlMillis == 0 ? null : ExpiryLimits.keyTtlProblem(ttlMillis));
+        }
+
+        private static void reject(@Nullable String problem) {
+            if (problem != null) {
+                throw new IllegalArgumentException(problem);
+            }
+        }
+    }
+}

@@ -1,0 +1,94 @@
+package io.flaredb.kv.restore;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.RegionVariable;
+
+/**
+ * Executes the restore commands of one storage batch. It ignores duplicates and the steps of
+ * superseded attempts. Confined to the apply thread.
+ */
+public final class RestoreExecutor {
+    private final StorageBatch batch;
+
+    public RestoreExecutor(StorageBatch batch) {
+        this.batch = batch;
+    }
+
+    public void execute(Command.Restore command) {
+        RestorePhase phase = RestorePhase.of(batch);
+        long current = batch.variable(RegionVariable.RESTORE_ATTEMPT);
+        boolean isCurrent = command.attempt() == current;
+        switch (command.step()) {
+            case RestoreStep.Close(long backupId, long restoredAttempt) -> {
+                // An attempt that has committed since the sender looked must open its other
+                // regions.
+                boolean hasMissedCommit =
+                        phase == RestorePhase.RESTORED && restoredAttempt != current;
+                if (Long.compareUnsigned(command.attempt(), current) > 0 && !hasMissedCommit) {
+                    close(command.attempt(), backupId);
+                }
+            }
+            case RestoreStep.Cancel _ -> {
+                if (isCurrent && phase == RestorePhase.CLOSED) {
+                    enter(RestorePhase.SERVING);
+                }
+            }
+            case RestoreStep.Begin(long versionBase) -> {
+                if (isCurrent && phase == RestorePhase.CLOSED) {
+                    begin(versionBase);
+                }
+            }
+            case RestoreStep.Load(var entries) -> {
+                if (isCurrent && phase == RestorePhase.LOADING) {
+                    entries.forEach(this::load);
+                }
+            }
+            case RestoreStep.Open _ -> {
+                if (isCurrent && phase == RestorePhase.LOADING) {
+                    enter(RestorePhase.RESTORED);
+                }
+            }
+        }
+    }
+
+    private void close(long attempt, long backupId) {
+        if (RestorePhase.of(batch) == RestorePhase.LOADING) {
+            KeyRange range = batch.applyState().bounds().range();
+            batch.deleteRange(range);
+            batch.deleteRangeVersioned(range);
+        }
+        batch.set(RegionVariable.RESTORE_ATTEMPT, attempt);
+        batch.set(RegionVariable.RESTORE_BACKUP, backupId);
+        enter(RestorePhase.CLOSED);
+    }
+
+    private void begin(long versionBase) {
+        // A load emits no events, so the base must change: that makes watchers resync.
+        batch.raiseVersionBase(batch.versionBase() + 1);
+        batch.raiseVersionBase(batch.applyState().highestVersion());
+        batch.raiseVersionBase(versionBase);
+        enter(RestorePhase.LOADING);
+    }
+
+    private void load(RestoreStep.Entry entry) {
+        if (entry.version() == 0) {
+            batch.put(entry.key(), entry.value());
+        } else {
+            batch.restoreVersioned(
+                    entry.key(),
+                    entry.version(),
+                    entry.value(),
+                    entry.ttlMillis() == 0
+                            ? ExpiryChange.KEEP
+                            : new ExpiryChange.After(entry.ttlMillis()));
+        }
+    }
+
+    private void enter(RestorePhase phase) {
+        batch.set(RegionVariable.RESTORE_PHASE, phase.ordinal());
+    }
+}

@@ -1,0 +1,165 @@
+package io.flaredb.server.request;
+
+import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.kv.restore.RestorePhase;
+import io.flaredb.proto.kv.BackupEntry;
+import io.flaredb.proto.kv.GetRestoreStateRequest;
+import io.flaredb.proto.kv.GetRestoreStateResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.RestoreRegionRequest;
+import io.flaredb.proto.kv.RestoreRegionResponse;
+import io.flaredb.proto.kv.RestoreStatus;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionVariable;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.util.List;
+
+/** The entries of {@link KvOperations} that restore a backup. Thread-safe. */
+final class RestoreOperations {
+    private final StorageEngine engine;
+    private final KvAuthorizer authorizer;
+    private final Counter loadedBytes;
+
+    RestoreOperations(StorageEngine engine, KvAuthorizer authorizer, MeterRegistry registry) {
+        this.engine = engine;
+        this.authorizer = authorizer;
+        this.loadedBytes =
+                Counter.builder("flaredb.restore.loaded.bytes")
+                        .description(
+                                "Size of the backup entries that the store has committed as a leader")
+                        .register(registry);
+    }
+
+    void addTo(KvOperations table) {
+        table.register(KvMethod.GET_RESTORE_STATE, this::getState);
+        table.register(KvMethod.RESTORE_REGION, this::restore);
+    }
+
+    private KvOperation<GetRestoreStateResponse> getState(
+            GetRestoreStateRequest request, CallerIdentity caller) {
+        authorizer.requireClusterAdmin(KvMethod.GET_RESTORE_STATE, caller);
+        RegionId id = regionOf(request.getContext());
+        return new KvOperation.Read<>(
+                new KeyScope.Routing(new KeyScope.Keys(List.of())),
+                request.getSerializedSize(),
+                null,
+                region -> {
+                    boolean hasData = hasData(region);
+                    ApplyState state = engine.applyState(id);
+                    return GetRestoreStateResponse.newBuilder()
+                            .setStatus(statusOf(state))
+                            .setHasData(hasData)
+                            .setHighestVersion(
+                                    UnsignedLongs.max(state.highestVersion(), state.versionBase()))
+                            .build();
+                });
+    }
+
+    /**
+     * Checks the locks first, because a transaction releases them after it has written its keys.
+     */
+    private boolean hasData(RegionPeer region) {
+        return region.stateMachine().transactions().hasLocks()
+                || engine.count(region.range(), 1).count() > 0
+                || engine.countVersioned(region.range(), 1).count() > 0;
+    }
+
+    private KvOperation<RestoreRegionResponse> restore(
+            RestoreRegionRequest request, CallerIdentity caller) {
+        authorizer.requireClusterAdmin(KvMethod.RESTORE_REGION, caller);
+        RegionId id = regionOf(request.getContext());
+        RestoreStep step = stepOf(request);
+        int sizeBytes = request.getLoad().getSerializedSize();
+        String arguments =
+                request.hasLoad()
+                        ? null
+                        : "region_id=%s attempt=%s step=%s"
+                                .formatted(
+                                        id,
+                                        Long.toUnsignedString(request.getAttempt()),
+                                        request.getStepCase());
+        return new KvOperation.Write<>(
+                KeyAccess.WRITE,
+                new Command.Restore(request.getAttempt(), step),
+                RequestId.getDefaultInstance(),
+                (_, _) -> {
+                    loadedBytes.increment(sizeBytes);
+                    if (arguments != null) {
+                        authorizer.audit(KvMethod.RESTORE_REGION, caller, arguments);
+                    }
+                    return RestoreRegionResponse.newBuilder()
+                            .setStatus(statusOf(engine.applyState(id)))
+                            .build();
+                });
+    }
+
+    private static RegionId regionOf(RegionContext target) {
+        if (target.getRegionId() == 0) {
+            throw new IllegalArgumentException(
+                    "region_id is 0; a restore request must name a region");
+        }
+        return new RegionId(target.getRegionId());
+    }
+
+    private static RestoreStep stepOf(RestoreRegionRequest request) {
+        return switch (request.getStepCase()) {
+            case CLOSE ->
+                    new RestoreStep.Close(
+                            request.getClose().getBackupId(),
+                            request.getClose().getRestoredAttempt());
+            case CANCEL -> new RestoreStep.Cancel();
+            case BEGIN -> new RestoreStep.Begin(version(request.getBegin().getVersionBase()));
+            case LOAD -> load(request.getLoad());
+            case OPEN -> new RestoreStep.Open();
+            case STEP_NOT_SET ->
+                    throw new IllegalArgumentException(
+                            "step is missing; set close, cancel, begin, load or open");
+        };
+    }
+
+    private static RestoreStep load(RestoreRegionRequest.Load load) {
+        String problem = SizeLimits.batchProblem(load.getEntriesCount(), load.getSerializedSize());
+        if (problem != null) {
+            throw new IllegalArgumentException(problem);
+        }
+        return new RestoreStep.Load(
+                load.getEntriesList().stream().map(RestoreOperations::entryOf).toList());
+    }
+
+    private static RestoreStep.Entry entryOf(BackupEntry entry) {
+        return new RestoreStep.Entry(
+                KvRequestValidator.key(entry.getKey()),
+                version(entry.getVersion()),
+                entry.getTtlMs(),
+                KvRequestValidator.value(entry.getValue()));
+    }
+
+    private static long version(long version) {
+        if (version < 0) {
+            throw new IllegalArgumentException(
+                    "version is %s; it must be below 2^63"
+                            .formatted(Long.toUnsignedString(version)));
+        }
+        return version;
+    }
+
+    private static RestoreStatus statusOf(ApplyState state) {
+        return RestoreStatus.newBuilder()
+                .setPhase(RestoreStatus.Phase.valueOf(RestorePhase.of(state).name()))
+                .setVersionBase(state.versionBase())
+                .setAttempt(state.variables().get(RegionVariable.RESTORE_ATTEMPT))
+                .setBackupId(state.variables().get(RegionVariable.RESTORE_BACKUP))
+                .build();
+    }
+}
