@@ -15,6 +15,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RegionContext;
@@ -143,6 +144,29 @@ class SnapshotCoordinatorTest {
         }
         assertThat(region.pins().timestamps()).isEmpty();
         assertThat(meters.get("flaredb.read.snapshot.pause").timer().count()).isOne();
+    }
+
+    /** Such a write could be the effect of one that another region's cut has excluded. */
+    @Test
+    void writeThatBeginsDuringTheHoldIsNotInTheSnapshot() {
+        AtomicLong holds = new AtomicLong();
+        var put =
+                CasPutRequest.newBuilder()
+                        .setContext(context)
+                        .setKey(ByteString.copyFromUtf8("k"))
+                        .build();
+        afterStep =
+                step -> {
+                    if (step.getStep() == Step.STEP_HOLD) {
+                        holds.incrementAndGet();
+                        var _ = node.handler().executeAsNode(KvMethod.CAS_PUT, put);
+                    }
+                };
+
+        var snapshot = context.toBuilder().setSnapshotTimestamp(open("root", 1));
+
+        var get = CasGetRequest.newBuilder().setContext(snapshot).setKey(put.getKey()).build();
+        assertThat(call("root", KvMethod.CAS_GET, get).getVersion()).isLessThan(holds.get());
     }
 
     @Test
