@@ -118,7 +118,7 @@ class BackupIT {
         cluster.start(cluster.node(0));
         NodeCluster.makeLeader(db, cluster.node(0));
         long region = db.cluster().regions().getLast().id();
-        db.cluster().removePeer(region, cluster.node(1).storeId());
+        db.cluster().forceRemovePeer(region, cluster.node(1).storeId());
         db.cluster().addPeer(region, cluster.node(1).storeId());
         awaitTransfers();
     }
