@@ -23,6 +23,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Executes writes, {@code ResolveWrite} and {@code LeaseRelease} through the region's Raft log.
@@ -93,6 +94,16 @@ final class WriteHandler {
             @Override
             public RegionPeer region() {
                 return region;
+            }
+
+            @Override
+            public @Nullable ClientRequestId requestId() {
+                return transact.id().equals(NO_ID)
+                        ? null
+                        : WriteHandler.this.requestId(
+                                region,
+                                transact.id().toBuilder().clearLowestInFlight().build(),
+                                owner);
             }
 
             @Override

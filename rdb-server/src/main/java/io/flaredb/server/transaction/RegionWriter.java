@@ -1,9 +1,11 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.server.region.RegionPeer;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Proposes commands for one request to the region that it addresses. Each command passes the checks
@@ -11,6 +13,9 @@ import java.util.concurrent.CompletableFuture;
  */
 public interface RegionWriter {
     RegionPeer region();
+
+    /** Returns a value that is equal for all retries of the request, or null if it has no ID. */
+    @Nullable ClientRequestId requestId();
 
     /** Proposes a command without deduplication. */
     CompletableFuture<CommandResult> write(Command command);

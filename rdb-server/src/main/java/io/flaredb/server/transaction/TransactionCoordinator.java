@@ -2,6 +2,7 @@ package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.net.flow.CongestionWindow;
@@ -18,6 +19,7 @@ import io.micrometer.core.instrument.Counter;
 import java.security.SecureRandom;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -56,6 +58,8 @@ public final class TransactionCoordinator implements AutoCloseable {
             new RequestMemoryBudget(HeapBudget.TRANSACTIONS.bytes() / 2);
 
     private final Set<UUID> attempts = ConcurrentHashMap.newKeySet();
+    private final Map<ClientRequestId, CompletableFuture<CommandResult>> outcomes =
+            new ConcurrentHashMap<>();
     private final long idPrefix = new SecureRandom().nextLong();
     private final AtomicLong lastId = new AtomicLong();
     private final Supplier<Collection<RegionPeer>> regions;
@@ -129,13 +133,37 @@ public final class TransactionCoordinator implements AutoCloseable {
     }
 
     /**
-     * Makes one attempt to commit.
+     * Makes one attempt to commit, or joins that of a hedged request, whose locks it would only
+     * wait for.
      *
      * @param sizeBytes the size of the request
      * @return completes when the decision is durable. After a {@link RegionException}, this attempt
      *     has had no effect.
      */
     public CompletableFuture<CommandResult> commit(
+            CommitPlan plan, int sizeBytes, RegionWriter anchor) {
+        ClientRequestId request = anchor.requestId();
+        if (request == null) {
+            return attempt(plan, sizeBytes, anchor);
+        }
+        CompletableFuture<CommandResult> outcome = new CompletableFuture<>();
+        CompletableFuture<CommandResult> earlier = outcomes.putIfAbsent(request, outcome);
+        if (earlier != null) {
+            return earlier;
+        }
+        Futures.started(() -> attempt(plan, sizeBytes, anchor))
+                .whenComplete((result, failure) -> {
+                    outcomes.remove(request);
+                    if (failure == null) {
+                        outcome.complete(result);
+                    } else {
+                        outcome.completeExceptionally(failure);
+                    }
+                });
+        return outcome;
+    }
+
+    private CompletableFuture<CommandResult> attempt(
             CommitPlan plan, int sizeBytes, RegionWriter anchor) {
         UUID id = new UUID(idPrefix, lastId.incrementAndGet());
         CommitAttempt attempt = new CommitAttempt(id, plan, anchor, preparer, cluster);

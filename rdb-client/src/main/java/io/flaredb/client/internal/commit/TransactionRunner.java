@@ -27,6 +27,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Runs the body of a transaction and commits it, again after each conflict. Thread-safe. */
@@ -35,6 +36,7 @@ public final class TransactionRunner {
     private final AsyncCasClient cas;
     private final OperationRunner runner;
     private final RetryLoop retry;
+    private final ConflictQueue conflicts;
     private final Executor readExecutor;
 
     /**
@@ -47,25 +49,37 @@ public final class TransactionRunner {
             AsyncCasClient cas,
             OperationRunner runner,
             RetryLoop retry,
+            ConflictQueue conflicts,
             Executor readExecutor) {
         this.backend = backend;
         this.cas = cas;
         this.runner = runner;
         this.retry = retry;
+        this.conflicts = conflicts;
         this.readExecutor = readExecutor;
     }
 
     /** Starts a transaction. Each run of its body starts on {@code executor}. */
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body, Executor executor) {
+        ConflictQueue.Ticket ticket = conflicts.newTicket();
         return runner.start(
                 "transaction",
-                deadline -> retry.run(deadline, () -> runOnce(body, executor, deadline)));
+                deadline -> {
+                    Supplier<CompletableFuture<Committed<T>>> run =
+                            () ->
+                                    ticket.awaitRun(deadline)
+                                            .thenCompose(unused ->
+                                                    runOnce(body, executor, ticket, deadline));
+                    return retry.run(deadline, run)
+                            .whenComplete((result, error) -> ticket.release());
+                });
     }
 
     private <T extends @Nullable Object> CompletableFuture<Committed<T>> runOnce(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body,
             Executor executor,
+            ConflictQueue.Ticket ticket,
             Deadline deadline) {
         ReadWriteSet state = new ReadWriteSet();
         AsyncTransaction tx = new OptimisticTransaction(state, cas, deadline, readExecutor);
@@ -74,7 +88,7 @@ public final class TransactionRunner {
                     .<T>thenCompose(stage -> stage)
                     .handle((value, error) ->
                             error == null
-                                    ? commit(state, value, deadline)
+                                    ? commit(state, value, ticket, deadline)
                                     : this.<Committed<T>>failIfConsistent(
                                             state, Futures.unwrap(error), deadline))
                     .thenCompose(result -> result);
@@ -85,11 +99,14 @@ public final class TransactionRunner {
     }
 
     private <T extends @Nullable Object> CompletableFuture<Committed<T>> commit(
-            ReadWriteSet state, T value, Deadline deadline) {
+            ReadWriteSet state, T value, ConflictQueue.Ticket ticket, Deadline deadline) {
         CommitRequest request = state.close(/* withWrites= */ true);
         if (request.getOperationsCount() + request.getRangesCount() == 0) {
             return backend.timestamps(1, deadline)
                     .thenApply(range -> new Committed<>(value, range.first()));
+        }
+        if (!ticket.mayCommit(request)) {
+            throw conflict();
         }
         return send(request, deadline)
                 .thenCompose(response ->
@@ -150,8 +167,7 @@ public final class TransactionRunner {
                         throw new CompletionException(failureOf(request, Futures.unwrap(error)));
                     }
                     if (response.hasConflict()) {
-                        throw new RetryableException(
-                                "the transaction kept conflicting with other writes");
+                        throw conflict();
                     }
                     return response;
                 });
@@ -167,6 +183,10 @@ public final class TransactionRunner {
                                 + Objects.requireNonNullElse(cause.getCause(), cause).getMessage(),
                         cause.getCause())
                 : cause;
+    }
+
+    private static RetryableException conflict() {
+        return new RetryableException("the transaction kept conflicting with other writes");
     }
 
     static UnavailableException timedOut(Deadline deadline) {

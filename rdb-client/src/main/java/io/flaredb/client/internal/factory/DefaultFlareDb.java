@@ -17,6 +17,7 @@ import io.flaredb.client.internal.blocking.BlockingRawClient;
 import io.flaredb.client.internal.blocking.BlockingTransaction;
 import io.flaredb.client.internal.blocking.BlockingTsoClient;
 import io.flaredb.client.internal.blocking.BlockingWatchClient;
+import io.flaredb.client.internal.commit.ConflictQueue;
 import io.flaredb.client.internal.commit.TransactionRunner;
 import io.flaredb.client.internal.concurrent.CallbackPool;
 import io.flaredb.client.internal.coordination.RecipeClient;
@@ -167,6 +168,7 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
                         executor,
                         casOver.apply(kv.stale()));
+        ConflictQueue conflicts = new ConflictQueue(timer);
         this.transactions =
                 new TransactionRunner(
                         backend,
@@ -174,6 +176,7 @@ public final class DefaultFlareDb implements FlareDb {
                                 kv.forBlockingCallers(), kv, direct, retry, updates, executor),
                         direct,
                         retry,
+                        conflicts,
                         Runnable::run);
         this.asyncTransactions =
                 new TransactionRunner(
@@ -181,6 +184,7 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, direct, retry, updates, executor),
                         dispatching,
                         retry,
+                        conflicts,
                         executor);
         this.watchManager = WatchManager.forBlockingListeners(backend, timer, options.metrics());
         this.watches =
