@@ -60,9 +60,11 @@ public final class TransactionTable {
     /** The locks that the current batch has released. */
     private final LockSet releasing = new LockSet();
 
+    /** The parts that held those locks. The apply thread may read it without the monitor. */
+    private final List<PreparedPart> released = new ArrayList<>();
+
     // Confined to the apply thread.
     private WriteSet changes = new WriteSet();
-    private boolean hasReleased;
 
     /** Loads a region's table from storage. */
     public TransactionTable(ReplicaStorage storage, RegionId region) {
@@ -115,7 +117,20 @@ public final class TransactionTable {
 
     /** Throws {@link BlockedException} if an intent attaches a key to this lease. */
     public void checkNotAttaching(Bytes leaseId) {
-        if (parts().stream().anyMatch(part -> part.command().attachedLeases().contains(leaseId))) {
+        List<PreparedPart> unwritten;
+        synchronized (this) {
+            unwritten = new ArrayList<>(parts.values());
+            unwritten.addAll(released);
+        }
+        if (unwritten.stream()
+                .anyMatch(part -> part.command().attachedLeases().contains(leaseId))) {
+            throw new BlockedException();
+        }
+    }
+
+    /** Throws {@link BlockedException} if a lock delays the deletion of a key of this lease. */
+    public synchronized void checkNoDeferredExpiry(Bytes leaseId) {
+        if (deferredExpiries.containsValue(new KeyExpiry.Attached(leaseId))) {
             throw new BlockedException();
         }
     }
@@ -190,14 +205,14 @@ public final class TransactionTable {
         parts.remove(part.command().id());
         locks.remove(part.footprint());
         releasing.add(part.footprint());
-        hasReleased = true;
+        released.add(part);
         changes.add(records.part(part.command().id(), null));
         return deferredExpiries.isEmpty() ? List.of() : takeUnlockedExpiries(part.command());
     }
 
-    private List<ExpiryEntry> takeUnlockedExpiries(Command.Prepare released) {
-        Set<Bytes> keys = new TreeSet<>(released.keys());
-        for (KeyRange range : released.ranges()) {
+    private List<ExpiryEntry> takeUnlockedExpiries(Command.Prepare part) {
+        Set<Bytes> keys = new TreeSet<>(part.keys());
+        for (KeyRange range : part.ranges()) {
             deferredExpiries.tailMap(range.startInclusive()).keySet().stream()
                     .takeWhile(range::contains)
                     .forEach(keys::add);
@@ -253,9 +268,9 @@ public final class TransactionTable {
         if (isDirty()) {
             changes = new WriteSet();
         }
-        if (hasReleased) {
-            hasReleased = false;
+        if (!released.isEmpty()) {
             synchronized (this) {
+                released.clear();
                 releasing.clear();
                 hasLocks = !parts.isEmpty();
             }

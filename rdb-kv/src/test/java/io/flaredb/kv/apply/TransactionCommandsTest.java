@@ -208,4 +208,19 @@ class TransactionCommandsTest extends StateMachineFixture {
             assertThatThrownBy(affected::check).isInstanceOf(BlockedException.class);
         }
     }
+
+    @Test
+    void intentCountsAsAttachingUntilItsKeyIsInStorage() {
+        var granted =
+                (CommandResult.LeaseGranted) apply(new Command.GrantLease(1, 1_000, 1, 1, ""));
+        Bytes lease = granted.leaseId();
+        apply(prepare(FIRST, new CasStep.Put(A, A, new ExpiryChange.Attach(lease))));
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            batch.beginEntry(3).apply(COMMIT);
+            assertThatThrownBy(() -> table().checkNotAttaching(lease))
+                    .isInstanceOf(BlockedException.class);
+            batch.commit();
+        }
+        table().checkNotAttaching(lease);
+    }
 }

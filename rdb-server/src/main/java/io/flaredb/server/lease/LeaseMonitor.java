@@ -8,6 +8,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.lease.LeaseUpdate;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.monitor.MetricGroup;
@@ -194,8 +195,10 @@ public final class LeaseMonitor implements AutoCloseable {
                     if (cleaner == null) {
                         throw RegionErrors.notLeader(region, region.state().leader());
                     }
-                    region.stateMachine().transactions().checkNotAttaching(leaseId);
-                    return cleaner.release(leaseId);
+                    TransactionTable transactions = region.stateMachine().transactions();
+                    transactions.checkNotAttaching(leaseId);
+                    return cleaner.release(leaseId)
+                            .thenRun(() -> transactions.checkNoDeferredExpiry(leaseId));
                 })
                 .handle((_, failure) -> {
                     waitingBudget.release(0);

@@ -32,6 +32,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.IntStream;
@@ -171,6 +172,28 @@ class LeaseMonitorTest {
         release(LEASE);
 
         assertThat(write.join().getVersion()).isPositive();
+        assertThat(keyCount()).isZero();
+    }
+
+    /** The transaction has seen the key, so it must not commit after the revocation returns. */
+    @Test
+    void releaseIsUnfinishedWhileATransactionKeepsAKeyAlive() {
+        var check =
+                new Command.CasBatch(
+                        List.of(new CasStep.Check(KEY, attach(KEY, LEASE).join().getVersion())));
+        UUID id = UUID.randomUUID();
+        // The anchor is in an unreachable region, so recovery cannot end the transaction.
+        region.propose(
+                        new RaftCommand.Write(
+                                new Command.Prepare(id, Bytes.EMPTY, check, List.of(), false)))
+                .join();
+        leases.ended.add(LEASE);
+
+        assertThat(startRelease(LEASE).join())
+                .isNotEqualTo(LeaseReleaseResponse.getDefaultInstance());
+
+        region.propose(new RaftCommand.Write(new Command.Finish(id, true))).join();
+        release(LEASE);
         assertThat(keyCount()).isZero();
     }
 
