@@ -95,6 +95,18 @@ class RestoreFailureTest {
     }
 
     @Test
+    void rejectionAfterTheRegionsHaveClosedIsReportedAsAnInterruption() {
+        Runnable diskFull =
+                () -> {
+                    throw new RequestRejectedException("disk full");
+                };
+
+        assertThatThrownBy(() -> restoreWith(FIRST_OPEN - 1, diskFull))
+                .isInstanceOf(OutcomeUnknownException.class)
+                .hasMessageContainingAll("may serve no keys", "disk full");
+    }
+
+    @Test
     void repeatingAnInterruptedOpeningKeepsLaterWrites() {
         interruptBefore(LAST_OPEN);
         long version = db.cas().put(utf8("a"), utf8("later"));

@@ -47,8 +47,8 @@ public interface Backups {
      * @throws io.flaredb.client.CorruptionException if the backup fails {@link BackupFiles#verify}
      * @throws io.flaredb.client.RequestRejectedException if the cluster holds data, or a later
      *     restore has superseded this one
-     * @throws io.flaredb.client.OutcomeUnknownException if the restore was interrupted; call this
-     *     method again
+     * @throws io.flaredb.client.OutcomeUnknownException if the restore was interrupted, or has
+     *     failed after it closed the cluster, for example on a full disk; call this method again
      */
     RestoreResult restore(Path directory, RestoreOptions options);
 }

@@ -2,6 +2,7 @@ package io.flaredb.client.internal.backups;
 
 import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
@@ -20,6 +21,7 @@ import io.flaredb.proto.kv.RestoreRegionRequest.Open;
 import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.proto.kv.RestoreStatus.Phase;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
+import java.io.UncheckedIOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -38,6 +40,9 @@ final class RestoreAttempt {
     private final RestoreOptions options;
     private final long attempt;
 
+    /** Whether a failure would leave regions closed that no other attempt has taken over. */
+    private volatile boolean hasClosedRegions;
+
     RestoreAttempt(BackupRpcs cluster, BackupChain chain, RestoreOptions options) {
         this.cluster = cluster;
         this.chain = chain;
@@ -50,7 +55,12 @@ final class RestoreAttempt {
         List<RegionState> regions = cluster.regions();
         try {
             return new RestoreResult(chain.newest().describe(), resumeOrRestore(regions));
-        } catch (UnavailableException | OutcomeUnknownException e) {
+        } catch (FlareDbException | UncheckedIOException e) {
+            if (!(hasClosedRegions
+                    || e instanceof UnavailableException
+                    || e instanceof OutcomeUnknownException)) {
+                throw e;
+            }
             throw new OutcomeUnknownException(
                     "the restore was interrupted, and the cluster may serve no keys until it is repeated: "
                             + e.getMessage(),
@@ -85,6 +95,7 @@ final class RestoreAttempt {
                             .setRestoredAttempt(
                                     region.isIn(Phase.RESTORED) ? region.status().getAttempt() : 0);
             FutureWaiter.read(send(region.range(), step(attempt).setClose(close), Phase.CLOSED));
+            hasClosedRegions = true;
         }
         requireEmpty(cluster.regions()); // no write can follow this check
 
@@ -123,6 +134,7 @@ final class RestoreAttempt {
                                         .build()));
             }
         }
+        hasClosedRegions = false;
         RegionState first = regions.get(0);
         String origin =
                 first.isIn(Phase.RESTORED)
@@ -184,6 +196,7 @@ final class RestoreAttempt {
                 .thenAccept(status -> {
                     if (status.getAttempt() != request.getAttempt()
                             || status.getPhase() != expected) {
+                        hasClosedRegions = false;
                         throw new RequestRejectedException(
                                 "another restore of this cluster has superseded this one");
                     }
