@@ -32,7 +32,6 @@ import java.util.function.Supplier;
  */
 final class ParticipantClient {
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
-    private static final Duration SCAN_ALLOWANCE = Duration.ofSeconds(8);
     private static final int SLOW_BYTES_PER_MILLISECOND = 256;
     private static final UUID NO_TRANSACTION = new UUID(0, 0);
 
@@ -85,7 +84,7 @@ final class ParticipantClient {
                         .setCommand(toProto(command));
         Duration timeout =
                 TIMEOUT.plusMillis(command.size() / SLOW_BYTES_PER_MILLISECOND)
-                        .plus(part.ranges().isEmpty() ? Duration.ZERO : SCAN_ALLOWANCE);
+                        .plus(part.ranges().isEmpty() ? Duration.ZERO : Preparer.MAX_SCAN_TIME);
         return cluster.get()
                 .sendByKey(KvMethod.TXN_PREPARE, request.build(), Deadline.after(timeout))
                 .whenComplete((_, failure) -> {

@@ -82,7 +82,7 @@ public final class TransactionCoordinator implements AutoCloseable {
             Consumer<Throwable> onCorruption) {
         this.regions = regions;
         this.metrics = metrics;
-        this.preparer = new Preparer(engine, readPool, onCorruption);
+        this.preparer = new Preparer(engine, readPool::submit, System::nanoTime, onCorruption);
         this.cluster = new ParticipantClient(client);
         this.recovery = new TransactionRecovery(cluster, attempts::contains, metrics);
         this.lockWaits =
