@@ -26,6 +26,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -85,7 +86,7 @@ public final class TransactionRunner {
         AsyncTransaction tx = new OptimisticTransaction(state, cas, deadline, readExecutor);
         try {
             return CompletableFuture.supplyAsync(() -> body.apply(tx), executor)
-                    .<T>thenCompose(stage -> stage)
+                    .<T>thenCompose(stage -> withDeadline(stage, deadline))
                     .handle((value, error) ->
                             error == null
                                     ? commit(state, value, ticket, deadline)
@@ -96,6 +97,19 @@ public final class TransactionRunner {
             throw new UnavailableException(
                     "the transaction was abandoned: the client's executor rejected its body", e);
         }
+    }
+
+    /** Abandons an asynchronous body at the deadline, without changing the caller's stage. */
+    private static <T extends @Nullable Object> CompletableFuture<T> withDeadline(
+            CompletionStage<T> body, Deadline deadline) {
+        CompletableFuture<T> result = body.toCompletableFuture().copy();
+        if (!result.isDone()) {
+            // A separate future, because the body can fail with a TimeoutException of its own.
+            result.handle((value, error) -> true)
+                    .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                    .exceptionally(timeout -> result.completeExceptionally(timedOut(deadline)));
+        }
+        return result;
     }
 
     private <T extends @Nullable Object> CompletableFuture<Committed<T>> commit(
