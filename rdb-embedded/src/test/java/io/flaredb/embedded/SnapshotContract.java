@@ -244,7 +244,8 @@ abstract class SnapshotContract {
                         .toList();
         Map<Long, Map<Bytes, Long>> snapshots = new HashMap<>();
         try {
-            while (snapshots.size() < ROUNDS) {
+            while (snapshots.size() < ROUNDS
+                    && running.stream().noneMatch(CompletableFuture::isDone)) {
                 try (Snapshot snapshot = db.snapshot()) {
                     for (VersionedEntry entry : snapshot.scan(KeyRange.ALL)) {
                         snapshots

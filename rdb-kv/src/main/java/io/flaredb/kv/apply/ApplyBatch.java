@@ -145,9 +145,14 @@ public final class ApplyBatch implements AutoCloseable {
         storage.advanceBounds(next);
     }
 
-    /** Executes the replicated part of {@link RaftCommand.Cut}. */
-    void raiseCutTimestamp(long timestamp) {
+    /**
+     * Executes the replicated part of {@link RaftCommand.Cut}. Returns false for a duplicate or an
+     * outdated cut.
+     */
+    boolean raiseCutTimestamp(long timestamp) {
+        long last = storage.variable(RegionVariable.CUT_TIMESTAMP);
         storage.raise(RegionVariable.CUT_TIMESTAMP, timestamp);
+        return Long.compareUnsigned(timestamp, last) > 0;
     }
 
     RestorePhase restorePhase() {

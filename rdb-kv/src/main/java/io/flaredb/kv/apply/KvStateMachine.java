@@ -240,11 +240,13 @@ public final class KvStateMachine {
                     }
                     case RaftCommand.PinCommand command -> {
                         batch.beginEntry(entry.index());
-                        if (command instanceof RaftCommand.Cut) {
-                            batch.raiseCutTimestamp(command.timestamp());
-                        }
+                        boolean isOutdated =
+                                command instanceof RaftCommand.Cut
+                                        && !batch.raiseCutTimestamp(command.timestamp());
                         batch.commit();
-                        admin.updatePins(command, entry.index());
+                        if (!isOutdated) {
+                            admin.updatePins(command, entry.index());
+                        }
                         results.add(DONE);
                         return;
                     }

@@ -1,6 +1,7 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.RaftCommand;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -16,5 +17,10 @@ final class RecordingAdmin implements KvStateMachine.AdminHandler {
     @Override
     public void computeHash(long checkId, long index) {
         calls.add("computeHash " + checkId + " at " + index);
+    }
+
+    @Override
+    public void updatePins(RaftCommand.PinCommand command, long index) {
+        calls.add("updatePins at " + index);
     }
 }

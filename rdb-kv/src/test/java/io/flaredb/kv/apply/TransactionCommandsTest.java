@@ -10,6 +10,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.SnapshotHandle;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -222,5 +223,19 @@ class TransactionCommandsTest extends StateMachineFixture {
             batch.commit();
         }
         table().checkNotAttaching(lease);
+    }
+
+    /** A replica that has lost its pin would otherwise pin later data under the old timestamp. */
+    @Test
+    void delayedDuplicateOfACutPinsNothing() {
+        var cut = new RaftCommand.Cut(5, List.of(new SnapshotHandle("", 1, 1_000, false)));
+        RecordingAdmin admin = new RecordingAdmin();
+        machine(engine)
+                .apply(
+                        List.of(
+                                new KvStateMachine.CommittedEntry(1, cut),
+                                new KvStateMachine.CommittedEntry(2, cut)),
+                        admin);
+        assertThat(admin.calls).containsExactly("updatePins at 1");
     }
 }

@@ -2,6 +2,7 @@ package io.flaredb.server.admission;
 
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.restore.RestorePhase;
@@ -63,7 +64,10 @@ public final class WriteAdmission {
         }
         int sizeBytes = RaftCommandCodec.sizeOf(command);
         checkDiskSpace(region, command, sizeBytes);
-        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, command.isRenewal());
+        // A snapshot waits for transactions to finish while the paused writes fill the budget.
+        boolean isUrgent =
+                command.isRenewal() || command instanceof RaftCommand.Write(Command.Finish _);
+        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, isUrgent);
         if (reserved == null) {
             throw RegionErrors.serverIsBusy();
         }

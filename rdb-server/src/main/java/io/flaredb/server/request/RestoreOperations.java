@@ -16,6 +16,7 @@ import io.flaredb.proto.kv.RestoreRegionResponse;
 import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -55,8 +56,13 @@ final class RestoreOperations {
                 request.getSerializedSize(),
                 null,
                 region -> {
+                    var before = statusOf(engine.applyState(id));
                     boolean hasData = hasData(region);
                     ApplyState state = engine.applyState(id);
+                    if (!statusOf(state).equals(before)) {
+                        throw RegionErrors
+                                .serverIsBusy(); // the data may belong to the earlier phase
+                    }
                     return GetRestoreStateResponse.newBuilder()
                             .setStatus(statusOf(state))
                             .setHasData(hasData)

@@ -188,7 +188,10 @@ public final class SnapshotParticipant implements AutoCloseable {
                 .thenRun(() -> {
                     if (region.pins().find(cut.timestamp()) == null) {
                         throw new ChangeRejectedException(
-                                "region " + region.id() + " has too many open snapshots", null);
+                                "region "
+                                        + region.id()
+                                        + " has too many open snapshots, or a later one",
+                                null);
                     }
                 });
     }

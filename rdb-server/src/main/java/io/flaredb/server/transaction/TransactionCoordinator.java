@@ -14,6 +14,7 @@ import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Counter;
 import java.security.SecureRandom;
@@ -46,6 +47,8 @@ public final class TransactionCoordinator implements AutoCloseable {
     /** The approximate heap overhead of a step and its lock. */
     private static final int STEP_OVERHEAD_BYTES = 192;
 
+    private record RegionRequest(RegionId region, ClientRequestId id) {}
+
     private final ScheduledExecutorService thread =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().daemon().name("transactions").factory());
@@ -58,7 +61,7 @@ public final class TransactionCoordinator implements AutoCloseable {
             new RequestMemoryBudget(HeapBudget.TRANSACTIONS.bytes() / 2);
 
     private final Set<UUID> attempts = ConcurrentHashMap.newKeySet();
-    private final Map<ClientRequestId, CompletableFuture<CommandResult>> outcomes =
+    private final Map<RegionRequest, CompletableFuture<CommandResult>> outcomes =
             new ConcurrentHashMap<>();
     private final long idPrefix = new SecureRandom().nextLong();
     private final AtomicLong lastId = new AtomicLong();
@@ -142,10 +145,11 @@ public final class TransactionCoordinator implements AutoCloseable {
      */
     public CompletableFuture<CommandResult> commit(
             CommitPlan plan, int sizeBytes, RegionWriter anchor) {
-        ClientRequestId request = anchor.requestId();
-        if (request == null) {
+        ClientRequestId id = anchor.requestId();
+        if (id == null) {
             return attempt(plan, sizeBytes, anchor);
         }
+        var request = new RegionRequest(anchor.region().id(), id);
         CompletableFuture<CommandResult> outcome = new CompletableFuture<>();
         CompletableFuture<CommandResult> earlier = outcomes.putIfAbsent(request, outcome);
         if (earlier != null) {

@@ -42,8 +42,11 @@ public final class RequestBatcher implements RequestStream.Owner {
 
     private static final int MIN_BATCH_LIMIT = 16;
 
-    /** The size limit of a message with more than one request. */
-    private static final int MAX_MESSAGE_BYTES = 256 * 1024;
+    /**
+     * The size limit of a message with more than one request. It keeps commits with tiny keys below
+     * a store's limit on fields.
+     */
+    private static final int MAX_MESSAGE_BYTES = 192 * 1024;
 
     private static final Status CLOSED = Status.UNAVAILABLE.withDescription("the client is closed");
 
