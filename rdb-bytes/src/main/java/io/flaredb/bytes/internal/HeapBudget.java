@@ -64,7 +64,7 @@ public enum HeapBudget {
     EXPIRY_QUEUES(16, 0, 256),
 
     /** The index from leases to their keys. */
-    ATTACHED_KEYS(32, 0, 128),
+    ATTACHED_KEYS(64, 0, 128),
 
     /** Requests that wait for the lookup or the release of a lease. */
     LEASE_WAITS(64, 0, 32);

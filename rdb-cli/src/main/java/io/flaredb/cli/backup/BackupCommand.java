@@ -103,6 +103,11 @@ public final class BackupCommand extends CommandGroup {
         private long rateLimit = BackupOptions.DEFAULT.rateLimit();
 
         @Override
+        protected Duration connectTimeout() {
+            return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
+        }
+
+        @Override
         protected Duration defaultTimeout() {
             return REQUEST_TIMEOUT;
         }
@@ -148,6 +153,11 @@ public final class BackupCommand extends CommandGroup {
                 description =
                         "Continue versions and timestamps above this one. Needed only if they jumped after the backup, as in an unsafe recovery.")
         private long above;
+
+        @Override
+        protected Duration connectTimeout() {
+            return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
+        }
 
         @Override
         protected Duration defaultTimeout() {

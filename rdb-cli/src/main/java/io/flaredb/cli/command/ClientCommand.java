@@ -46,14 +46,19 @@ public abstract class ClientCommand implements Callable<Integer> {
     }
 
     /**
-     * Fails within the standard timeout if the cluster is unreachable, even if the command's own
-     * timeout is long.
+     * Returns how long a command with a long timeout tries to reach the cluster. By default, at
+     * most the standard timeout.
      */
+    protected Duration connectTimeout() {
+        Duration given = options.timeout(ClientOptions.DEFAULT_TIMEOUT);
+        return given.compareTo(ClientOptions.DEFAULT_TIMEOUT) < 0
+                ? given
+                : ClientOptions.DEFAULT_TIMEOUT;
+    }
+
     private void requireCluster() {
-        Duration standard = ClientOptions.DEFAULT_TIMEOUT;
-        Duration given = options.timeout(standard);
-        Duration limit = given.compareTo(standard) < 0 ? given : standard;
-        try (FlareDb db = options.connect(pd.text(), limit, executor())) {
+
+        try (FlareDb db = options.connect(pd.text(), connectTimeout(), executor())) {
             db.cluster().regions();
         }
     }

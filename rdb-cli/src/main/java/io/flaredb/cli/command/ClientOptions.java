@@ -22,7 +22,7 @@ import picocli.CommandLine.Spec;
  * {@link InheritedOptions}.
  */
 public final class ClientOptions {
-    static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
+    public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
 
     @Spec(Spec.Target.MIXEE)
     private CommandSpec mixee;
@@ -40,7 +40,7 @@ public final class ClientOptions {
             converter = Converters.Durations.class,
             description =
                     "Timeout for each request (a scan sends one per page), from 1ms to 1440m."
-                            + " Units: ms, s, m, h. Default: 5s; longer for import, for store compact and for region add-peer,"
+                            + " Units: ms, s, m, h. Default: 5s; longer for import and backups, for store compact and for region add-peer,"
                             + " remove-peer and check-consistency.")
     private @Nullable Duration timeout;
 

@@ -1,6 +1,7 @@
 package io.flaredb.cli.export;
 
 import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.ClientOptions;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -32,6 +33,11 @@ public final class ImportCommand extends ClientCommand {
             arity = "0..1",
             description = "The file to read. Default: stdin, also written as -.")
     private String file = "-";
+
+    @Override
+    protected Duration connectTimeout() {
+        return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
+    }
 
     @Override
     protected Duration defaultTimeout() {

@@ -159,7 +159,12 @@ public final class SnapshotParticipant implements AutoCloseable {
                                 }
                                 last.interrupt();
                             }
-                            return new WriteHold(request.getTimestamp(), tenure, scheduler, pauses);
+                            return new WriteHold(
+                                    request.getTimestamp(),
+                                    WriteHold.timeoutAfter(request.getFailedCuts()),
+                                    tenure,
+                                    scheduler,
+                                    pauses);
                         });
         return propose(region, new RaftCommand.Tick())
                 .thenCompose(_ -> finishCommits(region))

@@ -21,6 +21,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -45,6 +46,8 @@ final class SnapshotProtocol {
      */
     private final Set<ByteString> knownStarts = ConcurrentHashMap.newKeySet();
 
+    private final AtomicInteger failedCuts = new AtomicInteger();
+
     SnapshotProtocol(Supplier<ClusterClient> cluster) {
         this.cluster = cluster;
     }
@@ -52,7 +55,8 @@ final class SnapshotProtocol {
     /** Checks that the PD and all regions are available, without pausing writes. */
     PreparedCut prepare() {
         long attempt = timestamp(Deadline.after(STEP_TIMEOUT)).join();
-        return new PreparedCut(sendToAllRegions(request(Step.STEP_PREPARE, attempt, List.of())));
+        var request = request(Step.STEP_PREPARE, attempt, List.of()).toBuilder();
+        return new PreparedCut(sendToAllRegions(request.setFailedCuts(failedCuts.get()).build()));
     }
 
     /** Renews a handle. Returns false if some region no longer has it. */
@@ -94,9 +98,11 @@ final class SnapshotProtocol {
                 broadcast(request(Step.STEP_CUT, timestamp, handles), deadline).join();
                 resuming.set(true);
                 broadcast(request(Step.STEP_RESUME), deadline.renewed()).join();
+                failedCuts.set(0);
                 return timestamp;
             } catch (RuntimeException e) {
                 resuming.set(true);
+                failedCuts.incrementAndGet();
                 abort(timestamp);
                 throw e;
             }

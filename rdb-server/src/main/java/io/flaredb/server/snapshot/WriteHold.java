@@ -19,6 +19,8 @@ import java.util.concurrent.TimeUnit;
 final class WriteHold {
     static final Duration TIMEOUT = Duration.ofMillis(250);
 
+    private static final int MAX_DOUBLINGS = 2;
+
     private enum State {
         PREPARED,
         HOLDING,
@@ -28,6 +30,7 @@ final class WriteHold {
 
     private final long id = ThreadLocalRandom.current().nextLong();
     private final long attempt;
+    private final long timeoutNanos;
     private final LeaderTenure tenure;
     private final ScheduledExecutorService scheduler;
     private final Timer pauses;
@@ -42,11 +45,25 @@ final class WriteHold {
     @GuardedBy("this")
     private long extendedNanos;
 
-    WriteHold(long attempt, LeaderTenure tenure, ScheduledExecutorService scheduler, Timer pauses) {
+    WriteHold(
+            long attempt,
+            Duration timeout,
+            LeaderTenure tenure,
+            ScheduledExecutorService scheduler,
+            Timer pauses) {
         this.attempt = attempt;
+        this.timeoutNanos = timeout.toNanos();
         this.tenure = tenure;
         this.scheduler = scheduler;
         this.pauses = pauses;
+    }
+
+    /**
+     * Returns the timeout of a hold. It grows after failures, so that an overloaded cluster can
+     * still be backed up.
+     */
+    static Duration timeoutAfter(int failedCuts) {
+        return TIMEOUT.multipliedBy(1L << Math.clamp(failedCuts, 0, MAX_DOUBLINGS));
     }
 
     long id() {
@@ -65,7 +82,7 @@ final class WriteHold {
     synchronized CompletableFuture<Void> hold() {
         extendedNanos = System.nanoTime();
         if (state == State.PREPARED) {
-            scheduleTimeout(TIMEOUT.toNanos());
+            scheduleTimeout(timeoutNanos);
             state = State.HOLDING;
             startNanos = extendedNanos;
             var _ = tenure.peer().barrier().close().thenRun(() -> drained.complete(null));
@@ -79,7 +96,7 @@ final class WriteHold {
     }
 
     private synchronized void onTimeout() {
-        long remainingNanos = extendedNanos + TIMEOUT.toNanos() - System.nanoTime();
+        long remainingNanos = extendedNanos + timeoutNanos - System.nanoTime();
         if (state == State.HOLDING && remainingNanos > 0) {
             scheduleTimeout(remainingNanos);
         } else {

@@ -44,6 +44,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.LongStream;
@@ -167,6 +168,21 @@ class SnapshotCoordinatorTest {
 
         var get = CasGetRequest.newBuilder().setContext(snapshot).setKey(put.getKey()).build();
         assertThat(call("root", KvMethod.CAS_GET, get).getVersion()).isLessThan(holds.get());
+    }
+
+    @Test
+    void retryOfAFailedCutRequestsALongerHold() {
+        AtomicInteger failedCuts = new AtomicInteger();
+        afterStep =
+                step -> {
+                    if (step.getStep() == Step.STEP_PREPARE) {
+                        failedCuts.set(step.getFailedCuts());
+                    } else if (step.getStep() == Step.STEP_HOLD
+                            && WriteHold.timeoutAfter(failedCuts.get()).toMillis() < 1_000) {
+                        throw new UnavailableException("too slow");
+                    }
+                };
+        assertThat(open("alice", 1)).isPositive();
     }
 
     @Test

@@ -123,14 +123,14 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {8, 9, 10, 12})
+    @ValueSource(ints = {9, 10, 11, 13})
     void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
         var files = DataDirectory.list(dir, "*");
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 11");
+                "has format " + version + ", but this version of FlareDB supports only format 12");
         assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
     }
 
