@@ -35,6 +35,9 @@ final class LeaderEvictor {
     /** Starts the transfers that are due. Call it every {@link #INTERVAL_MILLIS}. */
     void check(Diagnosis diagnosis, Collection<RaftGroup<?>> groups) {
         checks++;
+        if (!diagnosis.unreachable()) {
+            groups.forEach(group -> group.additions().setSuspended(false));
+        }
         if (!diagnosis.isImpaired()) {
             attempts.clear();
             return;
@@ -68,6 +71,11 @@ final class LeaderEvictor {
                         .toList();
         if (targets.isEmpty()) {
             return;
+        }
+        // A new peer cannot fetch its snapshot from an unreachable leader.
+        group.additions().setSuspended(diagnosis.unreachable());
+        if (group.additions().isPending()) {
+            return; // JRaft would reject the transfer.
         }
         attempts.put(
                 group.region(),

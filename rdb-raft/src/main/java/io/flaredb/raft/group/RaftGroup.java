@@ -73,6 +73,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     private final Runnable onClose;
     private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
     private final LeaderTransfers transfers;
+    private final PeerAdditions additions = new PeerAdditions();
     private final JRaftStatusMapper statusMapper = new JRaftStatusMapper(this);
 
     private volatile long applyingIndex;
@@ -413,10 +414,17 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
 
     /** Adds a voter after it has caught up with the leader. Leader only. */
     public CompletableFuture<Void> addPeer(RaftPeer peer) {
-        return changeConfiguration(next -> {
-            next.addPeer(PeerIdCodec.of(peer));
-            return next;
-        });
+        return additions.begin(
+                peer,
+                () ->
+                        changeConfiguration(next -> {
+                            next.addPeer(PeerIdCodec.of(peer));
+                            return next;
+                        }));
+    }
+
+    PeerAdditions additions() {
+        return additions;
     }
 
     /**

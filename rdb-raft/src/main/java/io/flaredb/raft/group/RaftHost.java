@@ -341,6 +341,7 @@ public final class RaftHost implements AutoCloseable {
                         voteGuard,
                         snapshots.compactionHolds(),
                         () -> catchUpMargin(log));
+        nodeOptions.setBlockedStores(group.additions()::blocks);
         DiskSpaceMonitor space = engine.replicas().diskSpace();
         nodeOptions.setAppendAdmission(
                 new AppendAdmission(

@@ -85,7 +85,11 @@ final class GroupRpcClient implements RpcClient {
         if (transport == null) {
             throw new RemotingException("the group has not started");
         }
-        StoreConnection store = transport.connections().get(storeOf(endpoint));
+        long storeId = storeOf(endpoint);
+        if (transport.isBlocked(storeId)) {
+            throw new RemotingException("the addition of this peer is being aborted");
+        }
+        StoreConnection store = transport.connections().get(storeId);
         if (request instanceof InstallSnapshotRequest install) {
             install(store, install, callback, timeoutMillis, transport.compactionHolds());
         } else if (request instanceof AppendEntriesRequest entries

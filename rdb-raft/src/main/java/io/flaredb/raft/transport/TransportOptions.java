@@ -5,6 +5,7 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntSupplier;
+import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,6 +26,7 @@ public final class TransportOptions extends NodeOptions {
     private final AtomicInteger compactionHolds;
     private final IntSupplier catchUpMargin;
     private @Nullable AppendAdmission appendAdmission; // set before the node starts
+    private LongPredicate blockedStores = _ -> false; // set before the node starts
 
     /**
      * Creates the options of one group.
@@ -75,5 +77,14 @@ public final class TransportOptions extends NodeOptions {
 
     boolean hasSpaceFor(AppendEntriesRequest request) {
         return appendAdmission == null || appendAdmission.admits(request);
+    }
+
+    /** Makes the group's requests to the matching stores fail without being sent. */
+    public void setBlockedStores(LongPredicate storeIds) {
+        blockedStores = storeIds;
+    }
+
+    boolean isBlocked(long storeId) {
+        return blockedStores.test(storeId);
     }
 }

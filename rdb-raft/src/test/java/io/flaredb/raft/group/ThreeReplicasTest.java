@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.NotLeaderException;
@@ -14,6 +15,9 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
+import io.flaredb.rpc.monitor.ClusterClock;
+import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
@@ -21,6 +25,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -340,6 +345,37 @@ class ThreeReplicasTest {
         changeWithRetry(leader -> leader.addPeer(TestCluster.peer(4)));
         awaitSameContents(1, 2, 3, 4);
         restart(4);
+        awaitSameContents(1, 2, 3, 4);
+    }
+
+    @Test
+    void unreachableLeaderAbortsAPeerAdditionAndTransfersLeadership() {
+        startThree();
+        cluster.putMany("k", 300, "v");
+        cluster.compactLogs();
+        RaftGroup<Long> leader = cluster.leader();
+        long leaderId = leader.self().storeId();
+        // The leader reaches the new peer, but the new peer cannot fetch its snapshot.
+        HostAndPort address = cluster.addresses.remove(leaderId);
+        cluster.setElectionTimeout(Duration.ofSeconds(2));
+        RaftGroup<Long> joining =
+                cluster.open(4).start(TestCluster.REGION, 4, RaftConfiguration.UNKNOWN);
+        CompletableFuture<Void> added = leader.addPeer(joining.self());
+        ServerCondition condition = new ServerCondition(new ClusterClock());
+        Diagnosis healthy = condition.diagnosis();
+        condition.setDiagnosis(new Diagnosis("its port is closed", true, Set.of()));
+
+        cluster.store(leaderId).host.evictLeadersWhileImpaired(condition);
+
+        await().atMost(TestCluster.DEADLINE)
+                .until(() -> cluster.leader() != leader && added.isDone());
+        assertThat(added).isCompletedExceptionally();
+
+        cluster.addresses.put(leaderId, address);
+        condition.setDiagnosis(healthy);
+        changeWithRetry(current ->
+                current.transferLeadership(leader.self())
+                        .thenCompose(_ -> leader.addPeer(joining.self())));
         awaitSameContents(1, 2, 3, 4);
     }
 }

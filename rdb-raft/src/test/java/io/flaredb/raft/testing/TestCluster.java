@@ -45,7 +45,7 @@ public final class TestCluster implements AutoCloseable {
     private static final Duration LONG_ELECTION_TIMEOUT = Duration.ofSeconds(20);
 
     public final long clusterId = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
-    final Map<Long, HostAndPort> addresses = new ConcurrentHashMap<>();
+    public final Map<Long, HostAndPort> addresses = new ConcurrentHashMap<>();
     public final Map<Long, TestStore> stores = new TreeMap<>();
     private final Path dir;
     private final long snapshotAfterEntries;

@@ -27,7 +27,7 @@ public final class TestStore implements AutoCloseable {
 
     final long id;
     public final StorageEngine engine;
-    final RaftHost host;
+    public final RaftHost host;
     public final RpcServer server;
     public final MeterRegistry metrics = new SimpleMeterRegistry();
     public final List<Throwable> fatal = new CopyOnWriteArrayList<>();
