@@ -3,6 +3,7 @@ package io.flaredb.server;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
@@ -134,7 +135,7 @@ public final class StoreNode implements AutoCloseable {
         }
         this.readPool = new ReadPool(options.readLimits());
         this.writeThrottle = new WriteThrottle(options.environment().newMetricGroup());
-        this.writeAdmission = new WriteAdmission(engine, writeThrottle);
+        this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
         this.historyRetention =
                 new HistoryRetention(

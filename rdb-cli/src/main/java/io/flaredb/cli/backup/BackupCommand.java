@@ -1,6 +1,6 @@
 package io.flaredb.cli.backup;
 
-import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.BulkCommand;
 import io.flaredb.cli.command.ClientOptions;
 import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.command.Converters;
@@ -16,7 +16,6 @@ import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
 import java.nio.file.Path;
-import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -35,8 +34,6 @@ import picocli.CommandLine.Parameters;
             BackupCommand.Restore.class
         })
 public final class BackupCommand extends CommandGroup {
-    /** Lets a long operation survive elections and write stalls. */
-    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
 
     record BackupJson(
             String id,
@@ -81,7 +78,7 @@ public final class BackupCommand extends CommandGroup {
             description = "Write a consistent backup while the cluster serves.",
             footer =
                     "%nThe backup has both key spaces with versions and TTLs, and the users, roles and token hashes. It omits leases and their keys. The timeout applies to each request; its default is 30s.")
-    static final class Create extends ClientCommand {
+    static final class Create extends BulkCommand {
         @Parameters(
                 paramLabel = "DIR",
                 converter = Converters.FilePath.class,
@@ -101,16 +98,6 @@ public final class BackupCommand extends CommandGroup {
                 converter = Rate.class,
                 description = "Read at most this much per second. Default: 128MiB.")
         private long rateLimit = BackupOptions.DEFAULT.rateLimit();
-
-        @Override
-        protected Duration connectTimeout() {
-            return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
-        }
-
-        @Override
-        protected Duration defaultTimeout() {
-            return REQUEST_TIMEOUT;
-        }
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
@@ -139,7 +126,7 @@ public final class BackupCommand extends CommandGroup {
             description = "Load a backup into an empty cluster.",
             footer =
                     "%nThe cluster serves no keys until all are loaded. The timeout applies to each request; its default is 30s.%n%nExit code 1: the backup is corrupt, or the cluster holds data.%nExit code 6: the restore was interrupted; repeat it.")
-    static final class Restore extends ClientCommand {
+    static final class Restore extends BulkCommand {
         @Parameters(
                 paramLabel = "DIR",
                 converter = Converters.FilePath.class,
@@ -153,16 +140,6 @@ public final class BackupCommand extends CommandGroup {
                 description =
                         "Continue versions and timestamps above this one. Needed only if they jumped after the backup, as in an unsafe recovery.")
         private long above;
-
-        @Override
-        protected Duration connectTimeout() {
-            return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
-        }
-
-        @Override
-        protected Duration defaultTimeout() {
-            return REQUEST_TIMEOUT;
-        }
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {

@@ -57,7 +57,6 @@ public abstract class ClientCommand implements Callable<Integer> {
     }
 
     private void requireCluster() {
-
         try (FlareDb db = options.connect(pd.text(), connectTimeout(), executor())) {
             db.cluster().regions();
         }

@@ -22,7 +22,7 @@ import picocli.CommandLine.Spec;
  * {@link InheritedOptions}.
  */
 public final class ClientOptions {
-    public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
+    static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
 
     @Spec(Spec.Target.MIXEE)
     private CommandSpec mixee;

@@ -1,7 +1,6 @@
 package io.flaredb.cli.export;
 
-import io.flaredb.cli.command.ClientCommand;
-import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.command.BulkCommand;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -12,7 +11,6 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -27,22 +25,12 @@ import picocli.CommandLine.Parameters;
             "%nExample line:",
                     "  {\"space\":\"cas\",\"key\":\"a\",\"value\":\"1\",\"ttl_ms\":60000}"
         })
-public final class ImportCommand extends ClientCommand {
+public final class ImportCommand extends BulkCommand {
     @Parameters(
             paramLabel = "FILE",
             arity = "0..1",
             description = "The file to read. Default: stdin, also written as -.")
     private String file = "-";
-
-    @Override
-    protected Duration connectTimeout() {
-        return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
-    }
-
-    @Override
-    protected Duration defaultTimeout() {
-        return Duration.ofSeconds(30);
-    }
 
     @Override
     protected ExitCode run(FlareDb db, Output output) {

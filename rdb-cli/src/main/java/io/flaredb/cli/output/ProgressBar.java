@@ -28,6 +28,10 @@ public final class ProgressBar implements AutoCloseable {
     private static final long REDRAW_NANOS = Duration.ofMillis(100).toNanos();
     private static final String CLEAR_LINE = "\r\u001b[K";
 
+    // A line that wraps in a narrow terminal could not be redrawn.
+    private static final String WRAP_OFF = "\u001b[?7l";
+    private static final String WRAP_ON = "\u001b[?7h";
+
     private final PrintStream stream;
     private final String unit;
     private final @Nullable LongFunction<String> amountFormat; // null for a bar without a rate
@@ -152,7 +156,7 @@ public final class ProgressBar implements AutoCloseable {
                         ? bar(WIDTH) + done + "/" + total + unit
                         : lineWithRate(amountFormat);
         if (redraws) {
-            stream.print(CLEAR_LINE + line);
+            stream.print(CLEAR_LINE + WRAP_OFF + line + WRAP_ON);
         } else if (!line.equals(shown)) {
             stream.print(line + '\n');
         }

@@ -44,6 +44,12 @@ class ProgressBarTest {
     }
 
     @Test
+    void disablesLineWrappingOnlyWhileItDraws() {
+        bar(true).update(1, ProgressBar.UNKNOWN_TOTAL);
+        assertThat(printed.toString(UTF_8)).endsWith("\u001b[?7l1 B\u001b[?7h");
+    }
+
+    @Test
     void printsNothingOutsideATerminal() {
         try (ProgressBar bar = bar(false)) {
             bar.update(1, 2);
@@ -61,6 +67,9 @@ class ProgressBarTest {
     }
 
     private List<String> frames() {
-        return Stream.of(printed.toString(UTF_8).split("\r\u001b\\[K")).skip(1).toList();
+        return Stream.of(printed.toString(UTF_8).split("\r\u001b\\[K"))
+                .skip(1)
+                .map(frame -> frame.replaceAll("\u001b\\[\\?7[lh]", ""))
+                .toList();
     }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
@@ -30,11 +29,12 @@ public final class WriteAdmission {
 
     private final StorageEngine engine;
     private final WriteThrottle throttle;
-    private final TieredMemoryBudget budget = new TieredMemoryBudget(HeapBudget.WRITES.bytes());
+    private final TieredMemoryBudget budget;
 
-    public WriteAdmission(StorageEngine engine, WriteThrottle throttle) {
+    public WriteAdmission(StorageEngine engine, WriteThrottle throttle, long budgetBytes) {
         this.engine = engine;
         this.throttle = throttle;
+        this.budget = new TieredMemoryBudget(budgetBytes);
     }
 
     /**

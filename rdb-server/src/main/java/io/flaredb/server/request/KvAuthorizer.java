@@ -10,6 +10,7 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.server.message.ResponseMapper;
 import io.grpc.Status;
 import io.grpc.StatusException;
 import java.util.HexFormat;

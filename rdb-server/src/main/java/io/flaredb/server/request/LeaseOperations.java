@@ -31,6 +31,8 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
 import io.flaredb.server.lease.LeaseMonitor;
+import io.flaredb.server.message.KvRequestValidator;
+import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.HexFormat;

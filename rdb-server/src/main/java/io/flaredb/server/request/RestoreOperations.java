@@ -16,6 +16,7 @@ import io.flaredb.proto.kv.RestoreRegionResponse;
 import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
@@ -60,8 +61,8 @@ final class RestoreOperations {
                     boolean hasData = hasData(region);
                     ApplyState state = engine.applyState(id);
                     if (!statusOf(state).equals(before)) {
-                        throw RegionErrors
-                                .serverIsBusy(); // the data may belong to the earlier phase
+                        // The data may belong to the earlier phase.
+                        throw RegionErrors.serverIsBusy();
                     }
                     return GetRestoreStateResponse.newBuilder()
                             .setStatus(statusOf(state))

@@ -3,6 +3,7 @@ package io.flaredb.server.request;
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.snapshot.SnapshotCoordinator;
 import io.flaredb.server.snapshot.SnapshotParticipant;
 import java.util.List;

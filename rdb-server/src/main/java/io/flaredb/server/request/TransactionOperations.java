@@ -20,6 +20,8 @@ import io.flaredb.proto.kv.TxnStatusRequest;
 import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.message.KvRequestValidator;
+import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.KeyScope.Anchored;
 import io.flaredb.server.request.KeyScope.Anchored.Access;

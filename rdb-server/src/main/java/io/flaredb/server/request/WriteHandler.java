@@ -14,6 +14,8 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
+import io.flaredb.server.message.KvRequestValidator;
+import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;

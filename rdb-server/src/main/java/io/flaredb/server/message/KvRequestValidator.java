@@ -1,4 +1,4 @@
-package io.flaredb.server.request;
+package io.flaredb.server.message;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * method throws {@link IllegalArgumentException} for invalid input, which the caller receives as
  * {@code INVALID_ARGUMENT}.
  */
-final class KvRequestValidator {
+public final class KvRequestValidator {
     /**
      * The tolerated clock skew of a session start, about 4,400 years. It accepts any clock that
      * counts milliseconds and rejects one that counts microseconds. A region that expires a session
@@ -43,22 +43,22 @@ final class KvRequestValidator {
 
     private KvRequestValidator() {}
 
-    static Bytes key(ByteString key) {
+    public static Bytes key(ByteString key) {
         rejectIfPresent(SizeLimits.keyProblem(key.size()));
         return Bytes.wrap(key.toByteArray());
     }
 
-    static Bytes value(ByteString value) {
+    public static Bytes value(ByteString value) {
         rejectIfPresent(SizeLimits.valueProblem(value.size()));
         return Bytes.wrap(value.toByteArray());
     }
 
-    static List<Bytes> keys(List<ByteString> keys) {
+    public static List<Bytes> keys(List<ByteString> keys) {
         rejectIfPresent(SizeLimits.batchProblem(keys.size(), 0));
         return keys.stream().map(KvRequestValidator::key).toList();
     }
 
-    static List<RawEntry> entries(List<KeyValue> entries) {
+    public static List<RawEntry> entries(List<KeyValue> entries) {
         long sizeBytes = 0;
         for (var entry : entries) {
             sizeBytes += (long) entry.getKey().size() + entry.getValue().size();
@@ -69,12 +69,12 @@ final class KvRequestValidator {
                 .toList();
     }
 
-    static List<CasStep> casOperations(List<CasOperation> operations) {
+    public static List<CasStep> casOperations(List<CasOperation> operations) {
         rejectIfPresent(SizeLimits.casBatchProblem(operations.size(), sizeOf(operations)));
         return steps(operations);
     }
 
-    static CommitPlan transaction(CommitRequest request) {
+    public static CommitPlan transaction(CommitRequest request) {
         long sizeBytes = sizeOf(request.getOperationsList());
         List<KeyRange> ranges = new ArrayList<>();
         for (ScannedRange scanned : request.getRangesList()) {
@@ -156,7 +156,7 @@ final class KvRequestValidator {
     }
 
     /** Converts the optional expiry field of a write. An absent field keeps the key's expiry. */
-    static ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
+    public static ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
         if (!present) {
             return ExpiryChange.KEEP;
         }
@@ -173,7 +173,8 @@ final class KvRequestValidator {
         };
     }
 
-    static KeyReservations.Request reservation(Reservation reservation, RegionContext context) {
+    public static KeyReservations.Request reservation(
+            Reservation reservation, RegionContext context) {
         if (reservation.getUpdateId() == 0) {
             throw new IllegalArgumentException(
                     "update ID of the reservation is 0; choose a random ID for each update");
@@ -189,11 +190,11 @@ final class KvRequestValidator {
     }
 
     /** Converts a range. An empty bound leaves that side unbounded. */
-    static KeyRange range(ByteString start, ByteString end) {
+    public static KeyRange range(ByteString start, ByteString end) {
         return new KeyRange(bound("start", start), bound("end", end));
     }
 
-    static Bytes bound(String name, ByteString bound) {
+    public static Bytes bound(String name, ByteString bound) {
         if (bound.size() > SizeLimits.MAX_BOUND_BYTES) {
             throw new IllegalArgumentException(
                     "%s key is %d bytes; the maximum is %d"
@@ -202,7 +203,7 @@ final class KvRequestValidator {
         return Bytes.wrap(bound.toByteArray());
     }
 
-    static int scanLimit(int limit) {
+    public static int scanLimit(int limit) {
         if (limit < 1 || limit > SizeLimits.MAX_BATCH_ENTRIES) {
             throw new IllegalArgumentException(
                     "scan limit is %s; it must be between 1 and %d"
@@ -218,7 +219,7 @@ final class KvRequestValidator {
      * @param minSessionStartMillis supplies the earliest start that the region accepts for a new
      *     session, which is always valid. Called only if the session starts far in the future.
      */
-    static ClientRequestId requestId(
+    public static ClientRequestId requestId(
             RequestId id, long owner, TimeSource clock, LongSupplier minSessionStartMillis) {
         long start = id.getSessionStartMs();
         if (Long.compareUnsigned(start, MAX_SESSION_START_SKEW_MILLIS) > 0) {
@@ -238,7 +239,7 @@ final class KvRequestValidator {
                 id.getClientId(), start, id.getSequence(), id.getLowestInFlight(), owner);
     }
 
-    static void rejectIfPresent(@Nullable String problem) {
+    public static void rejectIfPresent(@Nullable String problem) {
         if (problem != null) {
             throw new IllegalArgumentException(problem);
         }

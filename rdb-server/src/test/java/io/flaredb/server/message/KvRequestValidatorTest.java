@@ -1,4 +1,4 @@
-package io.flaredb.server.request;
+package io.flaredb.server.message;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;

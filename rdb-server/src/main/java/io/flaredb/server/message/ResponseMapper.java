@@ -1,4 +1,4 @@
-package io.flaredb.server.request;
+package io.flaredb.server.message;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
@@ -54,12 +54,12 @@ import org.jspecify.annotations.Nullable;
  * <p>The methods for writes throw {@link IllegalArgumentException} if the result belongs to a
  * different kind of write. That happens when a client reuses a request ID.
  */
-final class ResponseMapper {
+public final class ResponseMapper {
     private static final LeaseEnded LEASE_ENDED = LeaseEnded.getDefaultInstance();
 
     private ResponseMapper() {}
 
-    static RawGetResponse rawGet(@Nullable Bytes value) {
+    public static RawGetResponse rawGet(@Nullable Bytes value) {
         var response = RawGetResponse.newBuilder();
         if (value != null) {
             response.setValue(wrap(value));
@@ -67,7 +67,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static RawScanResponse rawScan(ScanPage<RawEntry> page) {
+    public static RawScanResponse rawScan(ScanPage<RawEntry> page) {
         var response = RawScanResponse.newBuilder();
         page.entries().forEach(entry -> response.addEntries(entry(entry)));
         if (page.resumeKey() != null) {
@@ -76,13 +76,13 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static RawBatchGetResponse rawBatchGet(BatchPage<RawEntry> page) {
+    public static RawBatchGetResponse rawBatchGet(BatchPage<RawEntry> page) {
         var response = RawBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
         page.entries().forEach(entry -> response.addEntries(entry(entry)));
         return response.build();
     }
 
-    static CasGetResponse casGet(@Nullable CasValue value, LongSupplier clock) {
+    public static CasGetResponse casGet(@Nullable CasValue value, LongSupplier clock) {
         var response = CasGetResponse.newBuilder();
         if (value != null) {
             response.setVersion(value.version()).setValue(wrap(value.value()));
@@ -96,7 +96,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasScanResponse casScan(ScanPage<CasEntry> page, LongSupplier clock) {
+    public static CasScanResponse casScan(ScanPage<CasEntry> page, LongSupplier clock) {
         var response = CasScanResponse.newBuilder();
         page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         if (page.resumeKey() != null) {
@@ -105,13 +105,13 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page, LongSupplier clock) {
+    public static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page, LongSupplier clock) {
         var response = CasBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
         page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         return response.build();
     }
 
-    static CountResponse count(CountPage page) {
+    public static CountResponse count(CountPage page) {
         var response = CountResponse.newBuilder().setCount(page.count());
         if (page.resumeKey() != null) {
             response.setResumeKey(wrap(page.resumeKey()));
@@ -119,7 +119,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasPutResponse casPut(CommandResult result) {
+    public static CasPutResponse casPut(CommandResult result) {
         if (result instanceof CommandResult.LeaseEnded) {
             return CasPutResponse.newBuilder().setLeaseEnded(LEASE_ENDED).build();
         }
@@ -130,7 +130,7 @@ final class ResponseMapper {
         return CasPutResponse.newBuilder().setVersion(version).build();
     }
 
-    static CasIncrementResponse casIncrement(CommandResult result) {
+    public static CasIncrementResponse casIncrement(CommandResult result) {
         var response = CasIncrementResponse.newBuilder();
         switch (result) {
             case CommandResult.Incremented(long version, long value) ->
@@ -155,7 +155,7 @@ final class ResponseMapper {
     }
 
     /** Returns {@code response} for a write whose result carries no data. */
-    static <R> R written(CommandResult result, R response) {
+    public static <R> R written(CommandResult result, R response) {
         if (!(result instanceof CommandResult.Written)) {
             throw reusedRequestId(result);
         }
@@ -168,7 +168,7 @@ final class ResponseMapper {
      * @param wantValue whether the caller asked for the current value in a conflict
      * @param hasCapacity whether the transport can buffer that value
      */
-    static CompareAndSwapResponse compareAndSwap(
+    public static CompareAndSwapResponse compareAndSwap(
             CommandResult result, boolean wantValue, boolean hasCapacity) {
         var response = CompareAndSwapResponse.newBuilder();
         switch (result) {
@@ -191,7 +191,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasBatchResponse casBatch(CommandResult result) {
+    public static CasBatchResponse casBatch(CommandResult result) {
         var response = CasBatchResponse.newBuilder();
         switch (result) {
             case CommandResult.BatchSwapped(var versions) ->
@@ -212,7 +212,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CommitResponse commit(CommandResult result) {
+    public static CommitResponse commit(CommandResult result) {
         var response = CommitResponse.newBuilder();
         if (result instanceof CommandResult.Committed(long timestamp)) {
             response.setTimestamp(timestamp);
@@ -229,13 +229,13 @@ final class ResponseMapper {
     /**
      * Rejects the result of any other write, because the caller's key permissions were not checked.
      */
-    static ResolveWriteResponse resolveCommit(DedupResult resolution) {
+    public static ResolveWriteResponse resolveCommit(DedupResult resolution) {
         return resolution instanceof DedupResult.Fenced
                 ? resolveWrite(resolution)
                 : ResolveWriteResponse.newBuilder().setCommit(commit(resultOf(resolution))).build();
     }
 
-    static LeaseGrantResponse leaseGrant(CommandResult result) {
+    public static LeaseGrantResponse leaseGrant(CommandResult result) {
         if (result instanceof CommandResult.LeaseGranted(Bytes leaseId)) {
             return LeaseGrantResponse.newBuilder().setLeaseId(wrap(leaseId)).build();
         }
@@ -250,21 +250,21 @@ final class ResponseMapper {
                 .build();
     }
 
-    static LeaseKeepAliveResponse leaseKeepAlive(CommandResult result) {
+    public static LeaseKeepAliveResponse leaseKeepAlive(CommandResult result) {
         if (!(result instanceof CommandResult.LeasesRenewed(var ttlsMillis))) {
             throw reusedRequestId(result);
         }
         return LeaseKeepAliveResponse.newBuilder().addAllTtlMs(ttlsMillis).build();
     }
 
-    static LeaseRevokeResponse leaseRevoke(CommandResult result) {
+    public static LeaseRevokeResponse leaseRevoke(CommandResult result) {
         return result instanceof CommandResult.LeaseEnded
                 ? LeaseRevokeResponse.newBuilder().setLeaseEnded(LEASE_ENDED).build()
                 : written(result, LeaseRevokeResponse.getDefaultInstance());
     }
 
     /** Converts a lease, which is null if it has ended. */
-    static LeaseStatus leaseStatus(@Nullable LeaseRecord lease, RegionClock clock) {
+    public static LeaseStatus leaseStatus(@Nullable LeaseRecord lease, RegionClock clock) {
         return lease == null
                 ? LeaseStatus.getDefaultInstance()
                 : LeaseStatus.newBuilder()
@@ -278,7 +278,7 @@ final class ResponseMapper {
     }
 
     /** Converts the stored leases of one owner, or all of them if the owner is null. */
-    static LeaseListResponse leaseList(
+    public static LeaseListResponse leaseList(
             ScanPage<RawEntry> page, @Nullable String owner, RegionClock clock) {
         var response = LeaseListResponse.newBuilder();
         for (RawEntry entry : page.entries()) {
@@ -295,7 +295,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static LeaseKeysResponse leaseKeys(ScanPage<Bytes> page) {
+    public static LeaseKeysResponse leaseKeys(ScanPage<Bytes> page) {
         var response = LeaseKeysResponse.newBuilder();
         page.entries().forEach(key -> response.addKeys(wrap(key)));
         if (page.resumeKey() != null) {
@@ -307,7 +307,7 @@ final class ResponseMapper {
     /**
      * Rejects the result of a key's write, because the caller's key permissions were not checked.
      */
-    static ResolveWriteResponse resolveLeaseWrite(DedupResult resolution) {
+    public static ResolveWriteResponse resolveLeaseWrite(DedupResult resolution) {
         ResolveWriteResponse response = resolveWrite(resolution);
         if (response.hasSwap() || response.hasBatch() || response.hasIncrement()) {
             throw new IllegalArgumentException(
@@ -316,7 +316,7 @@ final class ResponseMapper {
         return response;
     }
 
-    static ResolveWriteResponse resolveWrite(DedupResult resolution) {
+    public static ResolveWriteResponse resolveWrite(DedupResult resolution) {
         var response = ResolveWriteResponse.newBuilder();
         if (resolution instanceof DedupResult.Fenced) {
             return response.setNotApplied(NotApplied.getDefaultInstance()).build();
@@ -347,7 +347,7 @@ final class ResponseMapper {
     }
 
     /** Returns the result of a write that was applied, by this request or by an earlier attempt. */
-    static CommandResult resultOf(DedupResult applied) {
+    public static CommandResult resultOf(DedupResult applied) {
         return switch (applied) {
             case DedupResult.Applied(CommandResult result) -> result;
             case DedupResult.Duplicate(CommandResult result) -> result;

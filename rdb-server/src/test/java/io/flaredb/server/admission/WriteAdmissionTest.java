@@ -1,0 +1,65 @@
+package io.flaredb.server.admission;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.FakeClusterClient;
+import io.flaredb.server.FakePdClient;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(60)
+class WriteAdmissionTest {
+    private static final Bytes KEY = Bytes.utf8("k");
+
+    @Test
+    void finishesATransactionWhilePausedWritesFillTheBudget(@TempDir Path dataDir) {
+        try (StoreNode node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
+                WriteThrottle throttle =
+                        new WriteThrottle(ServerEnvironment.DEFAULT.newMetricGroup())) {
+            node.join(
+                    FakePdClient.ofKeysFrom(ByteString.EMPTY),
+                    FakeClusterClient.of(node),
+                    "127.0.0.1:1");
+            node.start();
+            assertThat(node.awaitLeaders(TestStores.DEADLINE)).isTrue();
+            RegionPeer region = node.regionOf(KEY);
+            WriteAdmission admission = new WriteAdmission(node.engine(), throttle, 1);
+            Function<Command, CompletableFuture<?>> write =
+                    command ->
+                            admission.propose(
+                                    region,
+                                    new RaftCommand.Write(command),
+                                    region.epochVersion(),
+                                    WriteAdmission.UNBATCHED,
+                                    null,
+                                    result -> result);
+            Command put = new Command.CasPut(KEY, KEY);
+            region.barrier().close().join();
+            // One write fills the shared budget, and one the reserve for small writes.
+            var paused = List.of(write.apply(put), write.apply(put));
+            assertThatThrownBy(() -> write.apply(put)).isInstanceOf(RegionException.class);
+
+            write.apply(new Command.Finish(UUID.randomUUID(), true)).join();
+
+            assertThat(paused).noneMatch(CompletableFuture::isDone);
+            region.barrier().open(Runnable::run);
+        }
+    }
+}
