@@ -2,6 +2,7 @@ package io.flaredb.rpc;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
+import io.flaredb.net.connect.IdleRaceInterceptor;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
@@ -47,7 +48,8 @@ public final class RpcChannel {
                         address.port(),
                         host -> List.of(InetAddress.getAllByName(host)));
         return resolver.install(
-                        NettyChannelBuilder.forAddress(address.host(), address.port(), credentials))
+                        NettyChannelBuilder.forAddress(address.host(), address.port(), credentials)
+                                .intercept(new IdleRaceInterceptor()))
                 .userAgent(STORE_USER_AGENT) // May use the reserved slots.
                 .proxyDetector(target -> null) // Ignore the JVM's HTTPS proxy settings.
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)

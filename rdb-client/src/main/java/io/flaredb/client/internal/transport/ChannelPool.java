@@ -2,6 +2,7 @@ package io.flaredb.client.internal.transport;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
+import io.flaredb.net.connect.IdleRaceInterceptor;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
@@ -264,11 +265,13 @@ public final class ChannelPool implements AutoCloseable {
         IdentityInterceptor authentication = new IdentityInterceptor(identity);
         NettyChannelBuilder builder =
                 relay == null
-                        ? resolver.install(
-                                NettyChannelBuilder.forTarget(
-                                        address.dnsTarget(), identity.credentials()))
+                        ? NettyChannelBuilder.forTarget(address.dnsTarget(), identity.credentials())
                         : NettyChannelBuilder.forAddress(
                                 address.unresolved(), identity.credentials());
+        builder.intercept(new IdleRaceInterceptor());
+        if (relay == null) {
+            resolver.install(builder);
+        }
         builder.eventLoopGroup(loop)
                 .userAgent(identity.userAgent())
                 .channelFactory(() -> {

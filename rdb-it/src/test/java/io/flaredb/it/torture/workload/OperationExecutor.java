@@ -1,5 +1,6 @@
 package io.flaredb.it.torture.workload;
 
+import com.google.common.base.Throwables;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CorruptionException;
@@ -243,7 +244,9 @@ public final class OperationExecutor {
             RuntimeException e, OperationStats.Kind kind, List<WorkloadKey> keys) {
         if (!(e instanceof CorruptionException corruption)
                 || !isInjectedCorruption.test(corruption)) {
-            problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + e);
+            problems.report(
+                    ProblemLog.Kind.UNEXPECTED_ERROR,
+                    kind + " " + Throwables.getStackTraceAsString(e));
         }
         return unknown(kind, keys);
     }
