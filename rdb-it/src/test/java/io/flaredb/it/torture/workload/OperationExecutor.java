@@ -1,6 +1,5 @@
 package io.flaredb.it.torture.workload;
 
-import com.google.common.base.Throwables;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CorruptionException;
@@ -18,6 +17,7 @@ import java.util.List;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.assertj.core.util.Throwables;
 
 /**
  * Runs a client operation and records its outcome. An error that promises "no effect" is recorded
@@ -245,8 +245,7 @@ public final class OperationExecutor {
         if (!(e instanceof CorruptionException corruption)
                 || !isInjectedCorruption.test(corruption)) {
             problems.report(
-                    ProblemLog.Kind.UNEXPECTED_ERROR,
-                    kind + " " + Throwables.getStackTraceAsString(e));
+                    ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + Throwables.getStackTrace(e));
         }
         return unknown(kind, keys);
     }
