@@ -347,6 +347,7 @@ public final class RaftHost implements AutoCloseable {
                 new AppendAdmission(
                         space::hasSpaceForReplication,
                         space::tryUseReserve,
+                        space::tryUseReserveForData,
                         group.machine()::addsData,
                         System::nanoTime));
         nodeOptions.setFsm(new StateMachineAdapter<>(group, engine, group.machine(), snapshots));

@@ -27,6 +27,7 @@ public final class AppendAdmission {
 
     private final BooleanSupplier hasSpace;
     private final LongPredicate tryUseReserve;
+    private final LongPredicate tryUseReserveForData;
     private final Predicate<ByteBuffer> addsData;
     private final LongSupplier nanoClock;
     private volatile long rejectedNanos;
@@ -36,15 +37,18 @@ public final class AppendAdmission {
      *
      * @param hasSpace whether the disk has space for any entries
      * @param tryUseReserve whether the disk reserve has space for the given number of bytes
+     * @param tryUseReserveForData the same for entries that add data
      * @param addsData see {@link io.flaredb.raft.StateMachine#addsData}
      */
     public AppendAdmission(
             BooleanSupplier hasSpace,
             LongPredicate tryUseReserve,
+            LongPredicate tryUseReserveForData,
             Predicate<ByteBuffer> addsData,
             LongSupplier nanoClock) {
         this.hasSpace = hasSpace;
         this.tryUseReserve = tryUseReserve;
+        this.tryUseReserveForData = tryUseReserveForData;
         this.addsData = addsData;
         this.nanoClock = nanoClock;
         this.rejectedNanos = nanoClock.getAsLong() - QUORUM_WINDOW_NANOS;
@@ -70,7 +74,11 @@ public final class AppendAdmission {
                 sinceRejection < QUORUM_WINDOW_NANOS
                         && request.getCommittedIndex()
                                 < request.getPrevLogIndex() + request.getEntriesCount();
-        if ((blocksQuorum || !addsData(request)) && tryUseReserve.test(bytes)) {
+        boolean fits =
+                addsData(request)
+                        ? blocksQuorum && tryUseReserveForData.test(bytes)
+                        : tryUseReserve.test(bytes);
+        if (fits) {
             return true;
         }
         rejectedNanos = now;

@@ -14,10 +14,15 @@ final class AppendAdmissionTest {
 
     private boolean hasSpace;
     private boolean hasReserve = true;
+    private boolean hasReserveForData = true;
     private long nowNanos;
     private final AppendAdmission admission =
             new AppendAdmission(
-                    () -> hasSpace, _ -> hasReserve, entry -> entry.get() == 'p', () -> nowNanos);
+                    () -> hasSpace,
+                    _ -> hasReserve,
+                    _ -> hasReserveForData,
+                    entry -> entry.get() == 'p',
+                    () -> nowNanos);
 
     @Test
     void acceptsOnlyDeletesWhileSpaceIsLow() {
@@ -54,6 +59,15 @@ final class AppendAdmissionTest {
         assertThat(admits(PREVIOUS_INDEX, "put")).isTrue();
 
         nowNanos += AppendAdmission.QUORUM_WINDOW_NANOS;
+        assertThat(admits(PREVIOUS_INDEX, "put")).isFalse();
+    }
+
+    @Test
+    void keepsTheEndOfTheReserveForDeletes() {
+        hasReserveForData = false;
+        assertThat(admits(PREVIOUS_INDEX, "put")).isFalse();
+        nowNanos += AppendAdmission.BACKOFF_NANOS;
+        assertThat(admits(PREVIOUS_INDEX, "delete")).isTrue();
         assertThat(admits(PREVIOUS_INDEX, "put")).isFalse();
     }
 

@@ -156,6 +156,14 @@ public final class DiskSpaceMonitor {
     }
 
     /**
+     * Like {@link #tryUseReserve}, for entries that add data. It stays above the floor, because
+     * only a later delete or snapshot can free the disk, and these need the floor.
+     */
+    public boolean tryUseReserveForData(long bytes) {
+        return tryKeepFree(floorBytes + floorBytes / 2 + DELETE_SPACE_AMPLIFICATION * bytes);
+    }
+
+    /**
      * Verifies that a snapshot fits. It may use the reserve temporarily, if the store regains that
      * space by deleting the data that the snapshot replaces.
      *

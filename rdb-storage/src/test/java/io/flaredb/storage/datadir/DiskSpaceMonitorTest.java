@@ -81,6 +81,16 @@ final class DiskSpaceMonitorTest {
                 .isInstanceOf(NotWritableException.class);
     }
 
+    @Test
+    void putsLeaveRoomForTheSnapshotThatFreesTheDisk() throws IOException {
+        assertThat(withFreeBytes(2 * MIB).tryUseReserveForData(100)).isTrue();
+
+        DiskSpaceMonitor space = withFreeBytes(MIB + MIB / 4);
+        assertThat(space.tryUseReserveForData(100)).isFalse();
+        assertThatCode(() -> space.checkSpaceForSnapshot(1_000, 20 * MIB))
+                .doesNotThrowAnyException();
+    }
+
     private DiskSpaceMonitor withFreeBytes(long bytes) throws IOException {
         disk.fillUpTo(bytes);
         return monitor();
