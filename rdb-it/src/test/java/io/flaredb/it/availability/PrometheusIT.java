@@ -23,6 +23,7 @@ import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -89,13 +90,14 @@ class PrometheusIT {
                 assertDashboardQueriesAreValid();
 
                 // The PD's leader survives, so its cluster metrics must disappear.
+                List<JsonElement> leaders =
+                        await("a scrape of the PD's leader")
+                                .atMost(FlareProcess.DEADLINE)
+                                .until(
+                                        () -> query("flaredb_raft_leaders{component='pd'} == 1"),
+                                        samples -> samples.size() == 1);
                 Node survivor =
-                        cluster.node(
-                                targets.indexOf(
-                                        label(
-                                                query("flaredb_raft_leaders{component='pd'} == 1")
-                                                        .getFirst(),
-                                                "instance")));
+                        cluster.node(targets.indexOf(label(leaders.getFirst(), "instance")));
                 cluster.nodes().stream().filter(node -> !node.equals(survivor)).forEach(Node::kill);
 
                 String firing = "ALERTS{alertname='FlareDbQuorumLost',alertstate='firing'}";
@@ -205,11 +207,10 @@ class PrometheusIT {
     }
 
     private static String run(NodeCluster cluster, List<String> credentials, String... command) {
-        ProcessResult result =
-                cluster.cli()
-                        .run(
-                                Stream.concat(Stream.of(command), credentials.stream())
-                                        .toArray(String[]::new));
+        List<String> arguments = new ArrayList<>(List.of(command));
+        arguments.addAll(credentials);
+        arguments.add("--timeout=60s"); // the first TLS handshake is slow on a busy machine
+        ProcessResult result = cluster.cli().run(arguments.toArray(String[]::new));
         assertThat(result.exitCode()).as(result.stderr()).isZero();
         return result.stdout();
     }
