@@ -250,6 +250,22 @@ public final class CasEvaluator {
         versionBase = maxUnsigned(versionBase, base);
     }
 
+    /** Raises the version counters to those of another region. */
+    public void inheritVersions(ApplyState other) {
+        versionFloor = maxUnsigned(versionFloor, other.versionFloor());
+        highestVersion = maxUnsigned(highestVersion, other.highestVersion());
+        raiseVersionBase(other.versionBase());
+    }
+
+    /** Replaces the deadline of a key if it exists, and keeps its version. */
+    public void setDeadline(Bytes key, KeyExpiry.Deadline deadline) {
+        CasValue current = get(key);
+        if (current != null) {
+            updateIndex(key, new CasHeader(current.version(), current.expiry()), deadline);
+            written.put(key, new CasValue(current.version(), current.value(), deadline));
+        }
+    }
+
     /** Raises a region variable. A value below the current one has no effect. */
     public void raise(RegionVariable variable, long value) {
         variables = variables.raise(variable, value);

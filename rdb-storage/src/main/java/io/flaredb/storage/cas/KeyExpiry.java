@@ -36,6 +36,11 @@ public sealed interface KeyExpiry {
         public long remainingMillis(long nowMillis) {
             return Math.max(0, regionTimeMillis - nowMillis);
         }
+
+        /** Converts this deadline to another region's time, given the same instant in both. */
+        public Deadline rebased(long fromMillis, long toMillis) {
+            return after(toMillis, remainingMillis(fromMillis));
+        }
     }
 
     /**

@@ -14,10 +14,12 @@ import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.WriteFailedException;
+import io.flaredb.storage.cas.ExpiryEntry;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine.BatchFiller;
 import io.flaredb.storage.meta.ApplyState;
-import io.flaredb.storage.meta.RegionBounds;
+import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateKey.Kind;
@@ -35,8 +37,10 @@ import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.flaredb.storage.snapshot.SstExporter;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -353,16 +357,25 @@ public final class ReplicaStorage {
         FailPoint.INSTALL_MARKED.reached();
         KeyRange oldRange = applyState(region).rangeOr(initialRange);
         KeyRange range = installed.rangeOr(initialRange);
-        clear(region, oldRange, installed.bounds());
+        guard.disableRecovery();
+        WriteSet deletions = new WriteSet();
+        addDeletions(deletions, region, oldRange);
+        addDeletions(deletions, region, range);
+        // The snapshot follows a merge that this replica has not applied.
+        Map<RegionId, ApplyState> sources = frozenIn(range, region);
+        sources.values()
+                .forEach(source -> addDeletions(deletions, region, source.bounds().range()));
+        sources.replaceAll((_, source) -> source.withMergePhase(MergePhase.MERGED));
+        commitReplacement(
+                region, deletions, sources, ApplyState.NONE.withBounds(installed.bounds()));
         if (!range.equals(oldRange)) {
-            clear(region, range, installed.bounds());
             flush(); // after a crash, the stored range must cover the ingested files
         }
         FailPoint.INSTALL_CLEARED.reached();
         compactBeforeIngest(region, range, files);
         rocks.cache().clearAround(() -> ingest(files));
         FailPoint.INSTALL_INGESTED.reached();
-        commitReplacement(region, new WriteSet(), installed);
+        commitReplacement(region, new WriteSet(), Map.of(), installed);
         FailPoint.INSTALL_COMMITTED.reached();
         flush();
         FailPoint.INSTALL_FLUSHED.reached();
@@ -374,6 +387,25 @@ public final class ReplicaStorage {
         });
         installing.put(region, false);
         FailPoint.INSTALLED.reached();
+    }
+
+    /** Returns the other regions that are frozen and start in a range. */
+    private Map<RegionId, ApplyState> frozenIn(KeyRange range, RegionId except) {
+        Map<RegionId, ApplyState> frozen = new HashMap<>();
+        for (RegionId id : engine.regions().keySet()) {
+            ApplyState state = applyState(id);
+            if (!id.equals(except)
+                    && state.mergePhase() == MergePhase.FROZEN
+                    && range.contains(state.bounds().range().startInclusive())) {
+                frozen.put(id, state);
+            }
+        }
+        return frozen;
+    }
+
+    /** Durably marks a replica as having no data, so that it fetches a snapshot when it starts. */
+    public void requireSnapshot(RegionId region) {
+        saveInstallState(region, INSTALLING);
     }
 
     /**
@@ -470,6 +502,22 @@ public final class ReplicaStorage {
         }
     }
 
+    /** Returns the CAS keys in a range that have a deadline. The stream reads them page by page. */
+    public Stream<ExpiryEntry> deadlines(KeyRange range) {
+        Function<Bytes, ScanPage<ExpiryEntry>> pageAt =
+                start ->
+                        engine.scanExpiries(
+                                new KeyRange(start, range.endExclusive()),
+                                SizeLimits.MAX_BATCH_ENTRIES,
+                                Integer.MAX_VALUE);
+        return Stream.iterate(
+                        Optional.of(pageAt.apply(range.startInclusive())),
+                        Optional::isPresent,
+                        page -> page.map(ScanPage::resumeKey).map(pageAt))
+                .flatMap(page -> page.orElseThrow().entries().stream())
+                .filter(entry -> entry.expiry() instanceof KeyExpiry.Deadline);
+    }
+
     /**
      * Returns a number that changes whenever {@link #install} or {@link #destroy} has replaced the
      * region's data. State that was cached under a different number is stale.
@@ -504,13 +552,38 @@ public final class ReplicaStorage {
      * repeated; until then, {@link #isInstalling} returns true.
      */
     public void destroy(RegionId region, KeyRange initialRange) {
+        ApplyState state = applyState(region);
+        boolean isMerged = state.mergePhase() == MergePhase.MERGED;
+        if (isMerged) {
+            flush(); // the target must not replay the merge without its source
+        }
         saveInstallState(region, DESTROYING);
         FailPoint.DESTROY_MARKED.reached();
-        ApplyState state = applyState(region);
-        clear(region, state.rangeOr(initialRange), state.bounds());
+        guard.disableRecovery();
+        WriteSet deletions = new WriteSet();
+        addDeletions(deletions, region, isMerged ? null : state.rangeOr(initialRange));
+        // A repeat after a crash must not delete the keys that the region has given up.
+        commitReplacement(
+                region,
+                deletions,
+                Map.of(),
+                ApplyState.NONE
+                        .withBounds(state.bounds())
+                        .withMergePhase(isMerged ? MergePhase.MERGED : MergePhase.NONE));
         FailPoint.DESTROY_CLEARED.reached();
         flush();
         FailPoint.DESTROY_FLUSHED.reached();
+        discard(region);
+    }
+
+    /** Returns whether this store has ever destroyed a replica of the region. Reads from disk. */
+    public boolean hasTombstone(RegionId region) {
+        byte[] key = new StateKey(region, Kind.TOMBSTONE).encode();
+        return rocks.use(database -> database.get(ColumnFamily.RAFT_STATE, key) != null);
+    }
+
+    /** Durably deletes the Raft log and the metadata of a replica that has no data. */
+    public void discard(RegionId region) {
         log(region).reset(1);
         log(region).save(HardState.NONE);
         FailPoint.DESTROY_LOG_RESET.reached();
@@ -522,30 +595,37 @@ public final class ReplicaStorage {
 
     private void saveInstallState(RegionId region, byte[] state) {
         installing.put(region, true);
-        writeSynced((database, batch) ->
-                batch.put(
-                        database.handle(ColumnFamily.RAFT_STATE),
-                        new StateKey(region, Kind.INSTALLING).encode(),
-                        state));
+        writeSynced((database, batch) -> {
+            ColumnFamilyHandle family = database.handle(ColumnFamily.RAFT_STATE);
+            batch.put(family, new StateKey(region, Kind.INSTALLING).encode(), state);
+            if (Arrays.equals(state, DESTROYING)) {
+                batch.put(family, new StateKey(region, Kind.TOMBSTONE).encode(), new byte[0]);
+            }
+        });
     }
 
     /**
-     * Deletes the region's entries from every replicated column family, in memory. The bounds
-     * remain, so that a repeat after a crash does not delete keys that the region has given up.
+     * Deletes the entries that are keyed by a region, and the user keys in a range unless it is
+     * null.
      */
-    private void clear(RegionId region, KeyRange range, RegionBounds bounds) {
-        guard.disableRecovery();
-        WriteSet writes = new WriteSet();
+    private static void addDeletions(WriteSet writes, RegionId region, @Nullable KeyRange range) {
         for (ColumnFamily family : ColumnFamily.replicated()) {
-            writes.add(new RangeDeletion(family, family.rangeOf(region, range)));
+            KeyRange keys =
+                    family.isKeyedByUserKey() ? range : family.rangeOf(region, KeyRange.ALL);
+            if (keys != null) {
+                writes.add(new RangeDeletion(family, keys));
+            }
         }
-        commitReplacement(region, writes, ApplyState.NONE.withBounds(bounds));
     }
 
-    private void commitReplacement(RegionId region, WriteSet writes, ApplyState state) {
+    private void commitReplacement(
+            RegionId region,
+            WriteSet writes,
+            Map<RegionId, ApplyState> neighbors,
+            ApplyState state) {
         RegionMetadata.addChanges(writes, region, engine.applyState(region), state);
         synchronized (generationLock) {
-            engine.commit(false, writes, region, state);
+            engine.commit(false, writes, neighbors, region, state);
             generations.merge(region, 1L, Long::sum);
         }
     }

@@ -54,6 +54,7 @@ public final class StorageBatch implements AutoCloseable {
     private final WriteSet writes = new WriteSet();
     private final CasEvaluator cas;
     private final Map<Bytes, @Nullable Bytes> leases = new HashMap<>(); // null marks a deletion
+    private Map<RegionId, ApplyState> neighbors = Map.of();
     private long appliedIndex;
     private RegionBounds bounds;
     private boolean finished;
@@ -100,6 +101,27 @@ public final class StorageBatch implements AutoCloseable {
         if (next.isNewerThan(bounds)) {
             bounds = next;
         }
+    }
+
+    /**
+     * Commits the apply state of the other region of a split or merge with this batch. That region
+     * must not be writing.
+     */
+    public void setNeighborState(RegionId neighbor, ApplyState state) {
+        checkOpen();
+        neighbors = Map.of(neighbor, state);
+    }
+
+    /** Raises the version counters to those of another region. */
+    public void inheritVersions(ApplyState other) {
+        checkOpen();
+        cas.inheritVersions(other);
+    }
+
+    /** Replaces the deadline of an existing CAS key, and keeps its version. */
+    public void setDeadline(Bytes key, KeyExpiry.Deadline deadline) {
+        checkKey(key);
+        cas.setDeadline(key, deadline);
     }
 
     /** Writes a raw key. */
@@ -350,7 +372,7 @@ public final class StorageBatch implements AutoCloseable {
         RegionMetadata.addChanges(writes, region, committedState, state);
         if (!writes.isEmpty()) {
             FailPoint.APPLYING.reached();
-            engine.commit(sync, writes, region, state);
+            engine.commit(sync, writes, neighbors, region, state);
             FailPoint.APPLIED.reached();
         }
     }

@@ -491,7 +491,14 @@ public final class StorageEngine implements KvView, AutoCloseable {
      *
      * @param sync whether to sync the WAL; otherwise the write goes to memory only
      */
-    void commit(boolean sync, WriteSet writes, RegionId region, ApplyState applyState) {
+    void commit(
+            boolean sync,
+            WriteSet writes,
+            Map<RegionId, ApplyState> neighbors,
+            RegionId region,
+            ApplyState applyState) {
+        neighbors.forEach(
+                (id, next) -> RegionMetadata.addChanges(writes, id, applyState(id), next));
         change(database -> {
             if (sync) {
                 database.write(writes);
@@ -499,6 +506,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
                 database.writeWithoutWal(writes);
             }
         });
+        neighbors.forEach(state::applyState);
         state.applyState(region, applyState);
     }
 

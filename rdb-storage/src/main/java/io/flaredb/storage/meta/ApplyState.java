@@ -51,4 +51,18 @@ public record ApplyState(
     public long regionTimeMillis() {
         return variables.get(RegionVariable.REGION_TIME);
     }
+
+    public MergePhase mergePhase() {
+        return MergePhase.of(variables);
+    }
+
+    public ApplyState withMergePhase(MergePhase phase) {
+        return new ApplyState(
+                appliedIndex,
+                versionFloor,
+                highestVersion,
+                versionBase,
+                variables.with(RegionVariable.MERGE_PHASE, phase.ordinal()),
+                bounds);
+    }
 }

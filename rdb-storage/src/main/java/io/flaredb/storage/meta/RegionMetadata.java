@@ -34,6 +34,9 @@ public record RegionMetadata(
                 ReadOptions options = new ReadOptions()) {
             while (cursor.next()) {
                 StateKey key = StateKey.decode(cursor.key());
+                if (key.kind() == StateKey.Kind.TOMBSTONE) {
+                    continue;
+                }
                 if (key.kind() == StateKey.Kind.DESCRIPTOR) {
                     descriptors.put(key.region(), cursor.value());
                 }
@@ -113,12 +116,14 @@ public record RegionMetadata(
                 StateValue.ofU64(value));
     }
 
-    /** Adds the deletion of all metadata of a region to {@code batch}. */
+    /** Adds the deletion of all metadata of a region, except its tombstone, to {@code batch}. */
     public static void delete(RocksStore store, WriteBatch batch, RegionId region)
             throws RocksDBException {
         ColumnFamilyHandle family = store.handle(ColumnFamily.RAFT_STATE);
         for (StateKey.Kind kind : StateKey.Kind.values()) {
-            batch.delete(family, new StateKey(region, kind).encode());
+            if (kind != StateKey.Kind.TOMBSTONE) {
+                batch.delete(family, new StateKey(region, kind).encode());
+            }
         }
     }
 }

@@ -4,7 +4,7 @@ package io.flaredb.storage.meta;
  * A replicated number that belongs to a whole region. It starts at 0 and is unsigned.
  *
  * <p>Storage, snapshots and checksums cover every variable that is not 0. A new variable needs only
- * a constant here and a {@link StateKey.Kind}. It must stay 0 until every node supports it.
+ * a constant here and a {@link StateKey.Kind}.
  */
 public enum RegionVariable {
     /**
@@ -27,7 +27,15 @@ public enum RegionVariable {
     RESTORE_PHASE(StateKey.Kind.RESTORE_PHASE),
 
     /** The ID of that attempt's backup. */
-    RESTORE_BACKUP(StateKey.Kind.RESTORE_BACKUP);
+    RESTORE_BACKUP(StateKey.Kind.RESTORE_BACKUP),
+    /** See {@link MergePhase}. */
+    MERGE_PHASE(StateKey.Kind.MERGE_PHASE),
+    /** The ID of the region that this one has prepared to absorb. */
+    MERGE_SOURCE(StateKey.Kind.MERGE_SOURCE),
+    /** The epoch version that this source must have. */
+    MERGE_SOURCE_VERSION(StateKey.Kind.MERGE_SOURCE_VERSION),
+    /** The {@code conf_version} that this source must have. */
+    MERGE_SOURCE_CONF_VERSION(StateKey.Kind.MERGE_SOURCE_CONF_VERSION);
 
     private final StateKey.Kind kind;
 

@@ -23,6 +23,7 @@ import java.nio.ByteBuffer;
  * 4 applied index      [u64 BE]; absent: 0
  * 5 version floor      [u64 BE]; absent: 0
  * 7 Raft log engine    [u8]; region 0 only; absent: the directory has no Raft log
+ * 8 tombstone          empty: this store has destroyed a replica of the region
  * 9 snapshot           opaque: the metadata of the snapshot at the last log compaction
  * 10 installing        empty: a snapshot install is in progress; [u8 1]: the replica is being
  *                      destroyed; absent: neither
@@ -36,6 +37,8 @@ import java.nio.ByteBuffer;
  * 21 restore attempt   [u64 BE]; absent: 0
  * 22 restore phase     [u64 BE]; absent: 0
  * 23 restored backup   [u64 BE]; absent: 0
+ * 24 merge phase       [u64 BE]; absent: 0
+ * 25 to 27             the merge source: its ID, version and conf_version; [u64 BE]; absent: 0
  * </pre>
  *
  * <p>The apply state of a replicated region (kinds 4, 5 and 11 and above) is written without the
@@ -58,6 +61,7 @@ public record StateKey(RegionId region, Kind kind) {
         APPLIED_INDEX(4),
         VERSION_FLOOR(5),
         RAFT_LOG_ENGINE(7),
+        TOMBSTONE(8),
         SNAPSHOT(9),
         INSTALLING(10),
         HIGHEST_VERSION(11),
@@ -70,7 +74,11 @@ public record StateKey(RegionId region, Kind kind) {
         CUT_TIMESTAMP(20),
         RESTORE_ATTEMPT(21),
         RESTORE_PHASE(22),
-        RESTORE_BACKUP(23);
+        RESTORE_BACKUP(23),
+        MERGE_PHASE(24),
+        MERGE_SOURCE(25),
+        MERGE_SOURCE_VERSION(26),
+        MERGE_SOURCE_CONF_VERSION(27);
 
         private final int code;
 
