@@ -102,6 +102,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final TimestampOracle oracle;
     private final TimestampRateLimiter timestampLimiter;
     private final RouteDisputes disputes;
+    private final RouteUpdater routes;
     private final VersionUpgrade upgrade;
     private final RecoveryCoordinator recovery;
     private final MetricGroup metrics;
@@ -148,6 +149,8 @@ public final class PlacementDriver implements AutoCloseable {
         this.upgrade = new VersionUpgrade(state, options.version());
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
         this.disputes = new RouteDisputes(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
+        this.routes =
+                new RouteUpdater(state, journal, environment.meterRegistry(), this::forgetRegion);
         this.recovery =
                 new RecoveryCoordinator(
                         clusterId,
@@ -338,6 +341,13 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         markStoreUp(request);
+        for (var region : request.getChangedRegionsList()) {
+            try {
+                routes.report(region);
+            } catch (PlacementDriverException.InvalidRequest e) {
+                log.debug("ignoring a descriptor from store {}", request.getStoreId(), e);
+            }
+        }
         if (request.hasTraffic()) {
             activity.record(request.getStoreId(), request.getTraffic(), state.current());
         }
@@ -432,18 +442,16 @@ public final class PlacementDriver implements AutoCloseable {
     private RegionHeartbeatResponse acceptRegionHeartbeat(RegionHeartbeatRequest request) {
         requireCluster(request.getClusterId());
         RequestLimits.check(request);
+        requireIncarnation(
+                requireStore(state.current(), request.getLeader().getStoreId()),
+                request.getIncarnation());
+        routes.report(request.getRegion());
         RegionHeartbeatHandler handler = new RegionHeartbeatHandler(request);
         ClusterState after =
-                state.change(current -> {
-                    Change change = handler.decide(current, disputes.overridesRoute(request));
-                    requireIncarnation(
-                            requireStore(current, request.getLeader().getStoreId()),
-                            request.getIncarnation());
-                    return change;
-                });
+                state.change(current -> handler.decide(current, disputes.overridesRoute(request)));
         RegionRoute route = after.findRoute(request.getRegion());
         if (route == null) {
-            throw new AssertionError("region is missing after its heartbeat");
+            return RegionHeartbeatResponse.getDefaultInstance();
         }
         if (handler.isFromLeader(route)) {
             regionStats.update(request);
@@ -452,8 +460,14 @@ public final class PlacementDriver implements AutoCloseable {
             disputes.dispute(request);
             return RegionHeartbeatResponse.getDefaultInstance();
         }
-        disputes.confirm(route.getRegion().getId());
+        disputes.end(route.getRegion().getId());
         return steps.onHeartbeat(request);
+    }
+
+    private void forgetRegion(long regionId) {
+        regionStats.forget(regionId);
+        disputes.end(regionId);
+        steps.forget(regionId);
     }
 
     /** Returns the operations on users and roles. */

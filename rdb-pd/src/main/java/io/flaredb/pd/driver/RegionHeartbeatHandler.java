@@ -1,7 +1,5 @@
 package io.flaredb.pd.driver;
 
-import io.flaredb.bytes.KeyRange;
-import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
@@ -20,7 +18,7 @@ import java.util.List;
  *
  * <p>The descriptor is ordered by epoch and the leader by term, independently of each other. A new
  * leader may not yet have applied the descriptor that its predecessor reported, and heartbeats can
- * be delayed. Stale information is ignored.
+ * be delayed. Stale information is ignored. Only {@link RangeChangeAssembler} changes key ranges.
  */
 final class RegionHeartbeatHandler {
     private final RegionHeartbeatRequest heartbeat;
@@ -38,15 +36,19 @@ final class RegionHeartbeatHandler {
     Change decide(ClusterState state, boolean overridesRoute) {
         Region region = heartbeat.getRegion();
         RegionRoute known = state.findRoute(region);
-        if (known == null) {
-            throw new PlacementDriverException.NotFound(
-                    RegionValidator.name(region) + " does not exist");
+        if (known == null) { // merged away, or the other part of its split is still unknown
+            return new Change(state, List.of());
         }
         if (!region.getPeersList().contains(heartbeat.getLeader())) {
             throw RegionValidator.invalid(region, "its leader is not one of its peers");
         }
+        boolean hasSameRange =
+                ClusterState.rangeOf(region).equals(ClusterState.rangeOf(known.getRegion()));
         RegionRoute route =
-                withLeader(overridesRoute ? reportedRoute(state) : withRegion(known, state));
+                withLeader(
+                        overridesRoute && hasSameRange
+                                ? reportedRoute(state)
+                                : withRegion(known, state));
         if (route.equals(known)) { // The common case; avoids copying the state.
             return new Change(state, List.of());
         }
@@ -76,14 +78,15 @@ final class RegionHeartbeatHandler {
     private RegionRoute reportedRoute(ClusterState state) {
         Region region = heartbeat.getRegion();
         RegionValidator.check(region, state);
-        checkNoOverlap(region, state);
+
         return RegionRoute.newBuilder().setRegion(region).build();
     }
 
     private RegionRoute withRegion(RegionRoute known, ClusterState state) {
         Region region = heartbeat.getRegion();
         RegionEpoch knownEpoch = known.getRegion().getEpoch();
-        if (RegionEpochs.isStale(region, known.getRegion())) {
+        if (RegionEpochs.isStale(region, known.getRegion())
+                || RegionEpochs.compareRanges(region, known.getRegion()) > 0) {
             return known;
         }
         if (region.getEpoch().equals(knownEpoch)) {
@@ -91,11 +94,9 @@ final class RegionHeartbeatHandler {
             return known;
         }
         RegionValidator.check(region, state);
-        checkNoOverlap(region, state);
-        KeyRange range = ClusterState.rangeOf(region);
-        if (!range.intersect(ClusterState.rangeOf(known.getRegion())).equals(range)) {
-            // Otherwise two false descriptors could each block the correction of the other.
-            throw RegionValidator.invalid(region, "its key range cannot grow");
+        if (!region.getEndKey().equals(known.getRegion().getEndKey())) {
+            throw RegionValidator.invalid(
+                    region, "its key range has changed without a new version");
         }
         RegionRoute.Builder next = known.toBuilder().setRegion(region);
         if (!region.getPeersList().contains(known.getLeader())) {
@@ -120,16 +121,5 @@ final class RegionHeartbeatHandler {
             throw RegionValidator.invalid(
                     region, "the descriptor differs from the stored one but has the same epoch");
         }
-    }
-
-    /** Overlapping regions would route writes for one key to two Raft groups. */
-    private static void checkNoOverlap(Region region, ClusterState state) {
-        state.regionsIn(ClusterState.rangeOf(region))
-                .filter(other -> other.getRegion().getId() != region.getId())
-                .findFirst()
-                .ifPresent(other -> {
-                    throw RegionValidator.invalid(
-                            region, "overlaps " + RegionValidator.name(other.getRegion()));
-                });
     }
 }

@@ -64,6 +64,10 @@ final class RegionStatsCache {
                                 .collect(Collectors.toUnmodifiableSet())));
     }
 
+    void forget(long regionId) {
+        byRegion.remove(regionId);
+    }
+
     /** Records a heartbeat from a registered store. */
     void update(StoreHeartbeatRequest heartbeat) {
         byStore.put(

@@ -38,6 +38,10 @@ final class RegionValidator {
         if (ClusterState.rangeOf(region).isEmpty()) {
             throw invalid(region, "start_key must be below end_key");
         }
+        var known = state.findRoute(region);
+        if (known != null && !known.getRegion().getStartKey().equals(region.getStartKey())) {
+            throw invalid(region, "its start key cannot change");
+        }
         if (!region.hasEpoch()) {
             throw invalid(region, "epoch is missing");
         }

@@ -3,6 +3,7 @@ package io.flaredb.pd.driver;
 import com.google.protobuf.MessageLite;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.NodeVersion;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionTraffic;
@@ -33,6 +34,7 @@ final class RequestLimits {
     private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
 
     private static final int MAX_LEADERLESS_REGIONS = 4_096;
+    private static final int MAX_CHANGED_REGIONS = 64;
 
     private static final int MAX_STEP_ERROR_LENGTH = 512;
     private static final int MIN_TRAFFIC_MILLIS = 1_000;
@@ -47,6 +49,11 @@ final class RequestLimits {
                 heartbeat.getLeaderlessRegionIdsCount(),
                 MAX_LEADERLESS_REGIONS);
         check(heartbeat.getVersion());
+        checkAtMost(
+                "the number of changed_regions",
+                heartbeat.getChangedRegionsCount(),
+                MAX_CHANGED_REGIONS);
+        heartbeat.getChangedRegionsList().forEach(RequestLimits::checkDescriptor);
         if (heartbeat.hasTraffic()) {
             checkTraffic(heartbeat.getTraffic());
         }
@@ -66,10 +73,7 @@ final class RequestLimits {
     }
 
     static void check(RegionHeartbeatRequest heartbeat) {
-        checkSize("region", heartbeat.getRegion(), MAX_DESCRIPTOR_BYTES);
-        RegionEpoch epoch = heartbeat.getRegion().getEpoch();
-        checkAtMost("conf_version", epoch.getConfVersion(), MAX_EPOCH);
-        checkAtMost("version", epoch.getVersion(), MAX_EPOCH);
+        checkDescriptor(heartbeat.getRegion());
         checkAtMost("term", heartbeat.getTerm(), MAX_COUNTER);
         checkAtMost(
                 "the length of step_error",
@@ -85,6 +89,13 @@ final class RequestLimits {
             throw new PlacementDriverException.InvalidRequest(
                     "the software version is invalid; it must have at most 64 printable ASCII characters");
         }
+    }
+
+    static void checkDescriptor(Region region) {
+        checkSize("region", region, MAX_DESCRIPTOR_BYTES);
+        RegionEpoch epoch = region.getEpoch();
+        checkAtMost("conf_version", epoch.getConfVersion(), MAX_EPOCH);
+        checkAtMost("version", epoch.getVersion(), MAX_EPOCH);
     }
 
     private static void checkTraffic(StoreTraffic traffic) {

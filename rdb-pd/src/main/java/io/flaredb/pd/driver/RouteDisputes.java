@@ -12,7 +12,8 @@ import java.util.function.LongSupplier;
  *
  * <p>A heartbeat that the stored route supersedes normally comes from a deposed leader, which soon
  * steps down. If one leader keeps sending such heartbeats and no heartbeat confirms the route, the
- * route is wrong. Without this rule, one false heartbeat would hide the real leader permanently.
+ * route is wrong. Without this rule, one false heartbeat would hide the real leader permanently. A
+ * dispute never changes a key range.
  *
  * <p>Thread-safe. Holds at most one entry per existing region.
  */
@@ -32,8 +33,8 @@ final class RouteDisputes {
         this.timeoutNanos = timeout.toNanos();
     }
 
-    /** Records a heartbeat that matches the stored route. */
-    void confirm(long regionId) {
+    /** Ends a dispute, because a heartbeat matches the stored route or the region is gone. */
+    void end(long regionId) {
         byRegion.remove(regionId);
     }
 

@@ -30,6 +30,8 @@ public final class EventJournal {
             new EventCoalescer("replica changes finished", this::info);
     private final EventCoalescer abandoned =
             new EventCoalescer("replica changes failed", this::warn);
+    private final EventCoalescer splits = new EventCoalescer("region splits", this::info);
+    private final EventCoalescer merges = new EventCoalescer("region merges", this::info);
     private ClusterState observed;
 
     public EventJournal(List<EventRecord> committed, ClusterState initial, TimeSource clock) {
@@ -68,6 +70,21 @@ public final class EventJournal {
         info(
                 describe(member == null ? PdMember.newBuilder().setId(memberId).build() : member)
                         + " was elected PD leader");
+    }
+
+    public synchronized void regionSplit(long parentId, long childId) {
+        splits.add(
+                "region %s was split off region %s"
+                        .formatted(Long.toUnsignedString(childId), Long.toUnsignedString(parentId)),
+                clock.nanoTime());
+    }
+
+    public synchronized void regionMerged(long sourceId, long targetId) {
+        merges.add(
+                "region %s was merged into region %s"
+                        .formatted(
+                                Long.toUnsignedString(sourceId), Long.toUnsignedString(targetId)),
+                clock.nanoTime());
     }
 
     public void stepStarted(ScheduledStep step) {
@@ -119,7 +136,8 @@ public final class EventJournal {
             state.regions().values().forEach(this::observeLeader);
         }
         observed = state;
-        for (EventCoalescer topic : List.of(elections, started, finished, abandoned)) {
+        for (EventCoalescer topic :
+                List.of(elections, started, finished, abandoned, splits, merges)) {
             topic.tick(clock.nanoTime());
         }
     }

@@ -104,6 +104,12 @@ public final class StepCoordinator {
         roundRequested = true;
     }
 
+    /** Discards the state of a region that was merged away. */
+    public synchronized void forget(long regionId) {
+        attempts.remove(regionId);
+        leaderStores.remove(regionId);
+    }
+
     /** Returns the last error that a region's leader reported for its step, or an empty string. */
     String lastError(long regionId) {
         Attempts known = attempts.get(regionId);

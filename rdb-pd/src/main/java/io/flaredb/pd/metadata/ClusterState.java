@@ -190,6 +190,21 @@ public record ClusterState(
                 clusterVersion);
     }
 
+    public ClusterState withoutRegion(RegionRoute route) {
+        NavigableMap<Bytes, RegionRoute> changed = new TreeMap<>(regions);
+        changed.remove(startOf(route));
+        return new ClusterState(
+                nextStoreId,
+                nextPeerId,
+                stores,
+                changed,
+                config,
+                steps,
+                members,
+                recovery,
+                clusterVersion);
+    }
+
     public ClusterState withInitialRegions(List<RegionRoute> routes) {
         NavigableMap<Bytes, RegionRoute> first = new TreeMap<>();
         routes.forEach(route -> first.put(startOf(route), route));

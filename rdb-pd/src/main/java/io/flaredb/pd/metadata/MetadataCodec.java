@@ -165,6 +165,11 @@ public final class MetadataCodec {
                 keyWithId(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
     }
 
+    /** Returns the entry that deletes a region. */
+    public static RawEntry removedRegion(long id) {
+        return new RawEntry(keyWithId(REGION, id), Bytes.EMPTY);
+    }
+
     public static RawEntry store(StoreRecord store) {
         byte[] status =
                 StoreStatus.newBuilder()

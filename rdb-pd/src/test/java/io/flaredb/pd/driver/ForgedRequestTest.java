@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
@@ -29,6 +30,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicLong;
@@ -220,7 +222,6 @@ class ForgedRequestTest {
         driver.registerStore(register(new UUID(2, 2), "a:2"));
         Region forged =
                 REGION.toBuilder()
-                        .setEndKey(ByteString.copyFromUtf8("b"))
                         .setEpoch(RegionEpoch.newBuilder().setConfVersion(1_000).setVersion(1_000))
                         .setPeers(0, Peer.newBuilder().setId(2).setStoreId(2))
                         .build();
@@ -256,5 +257,24 @@ class ForgedRequestTest {
         limiter.admit("", 1);
         nanos.addAndGet(Duration.ofMillis(1).toNanos());
         limiter.admit("", TimestampOracle.MAX_COUNT);
+    }
+
+    @Test
+    void disputeNeitherUndoesARangeChangeNorRevivesARegion() {
+        Region left = Requests.atVersion(2, region(1, "", "m", 1));
+        Region right = Requests.atVersion(2, region(2, "m", "", 1));
+        Region merged = Requests.atVersion(3, REGION);
+        List.of(left, right, merged)
+                .forEach(region -> driver.regionHeartbeat(fromLeader(region, 1)));
+
+        for (int seconds = 0; seconds <= 20; seconds += 2) {
+            driver.regionHeartbeat(fromLeader(left, 1));
+            driver.regionHeartbeat(fromLeader(right, 1));
+            nanos.addAndGet(Duration.ofSeconds(2).toNanos());
+        }
+
+        assertThat(driver.scanRegions(KeyRange.ALL, 9))
+                .extracting(RegionRoute::getRegion)
+                .containsExactly(merged);
     }
 }

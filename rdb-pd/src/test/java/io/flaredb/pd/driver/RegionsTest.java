@@ -217,17 +217,54 @@ class RegionsTest {
     }
 
     @Test
-    void aNewerDescriptorMayShrinkARegionButNotOverlapAnother() {
+    void replacesARouteOnlyWhenAllItsKeysHaveANewRegion() {
         splitAt("m");
-        var newer = RegionEpoch.newBuilder().setConfVersion(1).setVersion(2).build();
-        sendHeartbeat(region(2, "n", "", 1).toBuilder().setEpoch(newer).build(), 0, 1);
-        assertThat(route("n").getRegion().getId()).isEqualTo(2);
-        assertThat(driver.route(Bytes.utf8("m"))).isEmpty();
-        assertThatThrownBy(() ->
-                        sendHeartbeat(
-                                region(1, "", "o", 1).toBuilder().setEpoch(newer).build(), 0, 1))
-                .isInstanceOf(PlacementDriverException.InvalidRequest.class)
-                .hasMessage("region 1: overlaps region 2");
+        reportRange(8, "t", "", 2);
+        reportRange(2, "m", "p", 3);
+        assertThat(route("z").getRegion()).isEqualTo(RIGHT);
+
+        reportRange(9, "p", "t", 3);
+
+        assertThat(driver.events())
+                .extracting(event -> event.getMessage())
+                .contains("region 8 was split off region 2", "region 9 was split off region 2");
+        node.close();
+        open();
+        assertThat(scan("", "", 10)).containsExactly(1L, 2L, 9L, 8L);
+    }
+
+    @Test
+    void routesToAChildWithoutALeader() {
+        splitAt("m");
+        driver.storeHeartbeat(
+                Requests.heartbeat(driver.clusterId(), 1).toBuilder()
+                        .addChangedRegions(Requests.atVersion(2, region(8, "t", "", 1)))
+                        .addChangedRegions(Requests.atVersion(2, region(2, "m", "t", 1)))
+                        .build());
+
+        assertThat(scan("", "", 10)).containsExactly(1L, 2L, 8L);
+    }
+
+    @Test
+    void neverRevivesARegionThatWasMergedAway() {
+        splitAt("m");
+        reportRange(1, "", "", 2);
+        assertThat(driver.events().getLast().getMessage())
+                .isEqualTo("region 2 was merged into region 1");
+        node.close();
+        open();
+
+        reportRange(1, "", "m", 3);
+        sendHeartbeat(RIGHT, 9, 1);
+        assertThat(scan("", "", 10)).containsExactly(1L);
+
+        reportRange(8, "m", "", 3);
+        sendHeartbeat(RIGHT, 9, 1);
+        assertThat(scan("", "", 10)).containsExactly(1L, 8L);
+    }
+
+    private void reportRange(long id, String start, String end, long version) {
+        sendHeartbeat(Requests.atVersion(version, region(id, start, end, 1)), 1, 1);
     }
 
     @Test
@@ -261,9 +298,8 @@ class RegionsTest {
     @Test
     void rejectsInconsistentHeartbeats() {
         splitAt("m");
-        assertThatThrownBy(() -> sendHeartbeat(region(9, "", "", 1), 0, 0))
-                .isInstanceOf(PlacementDriverException.NotFound.class)
-                .hasMessage("region 9 does not exist");
+        assertThatThrownBy(() -> reportRange(2, "n", "", 2))
+                .hasMessage("region 2: its start key cannot change");
         assertThatThrownBy(() ->
                         driver.regionHeartbeat(
                                 report(driver.clusterId(), LEFT, 0, 0).toBuilder()

@@ -65,4 +65,10 @@ public final class Requests {
                 .setApproximateSizeBytes(appliedIndex * 100)
                 .build();
     }
+
+    public static Region atVersion(long version, Region region) {
+        return region.toBuilder()
+                .setEpoch(region.getEpoch().toBuilder().setVersion(version))
+                .build();
+    }
 }

@@ -65,6 +65,9 @@ public final class HeartbeatTask implements Runnable {
     /** PD's limit. It detects further leaderless regions by their missing heartbeats. */
     private static final int MAX_LEADERLESS_REGIONS = 4_096;
 
+    /** PD's limit. Further descriptors follow in the next heartbeats. */
+    private static final int MAX_CHANGED_REGIONS = 64;
+
     /** Well below the 10 s without a heartbeat after which a store may be replaced. */
     private static final long MAX_HEARTBEAT_GAP_NANOS = TimeUnit.SECONDS.toNanos(2);
 
@@ -94,6 +97,7 @@ public final class HeartbeatTask implements Runnable {
     private final Duration sessionTtl;
     private final Consumer<Throwable> onFatal;
     private final Map<RegionId, Integer> leaderlessHeartbeats = new HashMap<>();
+    private final Map<Long, Long> reportedVersions = new HashMap<>(); // by region ID
     // Owned by the maintenance thread.
     private final Map<RegionId, Leadership> leaderships = new HashMap<>();
     private final Set<RegionId> rejectedRegions = new HashSet<>();
@@ -194,6 +198,7 @@ public final class HeartbeatTask implements Runnable {
             } else if (leaderlessHeartbeats.merge(region.id(), 1, Integer::sum)
                     >= MAX_LEADERLESS_HEARTBEATS) {
                 leaderlessHeartbeats.remove(region.id());
+                reportedVersions.remove(region.id().value()); // no leader repeats it
                 refreshMembership(region);
             }
         }
@@ -245,6 +250,9 @@ public final class HeartbeatTask implements Runnable {
         Map<Long, RequestCounts> counts = new HashMap<>();
         regions.all().forEach(region -> counts.put(region.id().value(), region.requestCounts()));
         StoreHeartbeatRequest.Builder heartbeat = StoreHeartbeatRequest.newBuilder();
+        reportedVersions.keySet().retainAll(counts.keySet());
+        List<Region> changed = changedRegions();
+        heartbeat.addAllChangedRegions(changed);
         traffic.report(counts).ifPresent(heartbeat::setTraffic);
         sendStoreHeartbeat(
                 heartbeat
@@ -266,7 +274,22 @@ public final class HeartbeatTask implements Runnable {
                                         .setLogPosition(engine.replicas().durableLogPosition())
                                         .setWritable(engine.replicas().notWritableReason() == null))
                         .build());
+        changed.forEach(
+                region -> reportedVersions.put(region.getId(), region.getEpoch().getVersion()));
         lastHeartbeatNanos = clock.nanoTime();
+    }
+
+    /**
+     * Returns the descriptors with an unreported key range. PD itself created those of version 1.
+     */
+    private List<Region> changedRegions() {
+        return regions.all().stream()
+                .map(RegionPeer::descriptor)
+                .filter(region ->
+                        region.getEpoch().getVersion()
+                                > reportedVersions.getOrDefault(region.getId(), 1L))
+                .limit(MAX_CHANGED_REGIONS)
+                .toList();
     }
 
     private List<Long> leaderlessRegionIds() {
