@@ -1,6 +1,7 @@
 package io.flaredb.raft;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.meta.ApplyState;
 import java.nio.ByteBuffer;
 import java.util.List;
 
@@ -44,6 +45,17 @@ public interface StateMachine<R> {
      * snapshots.
      */
     KeyRange range();
+
+    /**
+     * Throws {@link IllegalStateException} to reject a snapshot from another replica. Called on any
+     * thread.
+     */
+    default void checkSnapshot(ApplyState snapshot) {}
+
+    /** Returns false while the log must not be compacted. */
+    default boolean allowsCompaction() {
+        return true;
+    }
 
     /**
      * Returns metadata to send with a snapshot, such as the region descriptor. Called on the

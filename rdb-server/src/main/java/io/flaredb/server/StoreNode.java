@@ -33,6 +33,7 @@ import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -269,7 +270,10 @@ public final class StoreNode implements AutoCloseable {
                 return Math.max(1, bootstrap.getMissingStores());
             }
             for (Region region : bootstrap.getRegionsList()) {
-                engine.putRegion(new RegionId(region.getId()), region.toByteArray());
+                // After a split, a replica must start from a snapshot; see ReplicaReconciler.
+                if (region.getEpoch().getVersion() <= 1) {
+                    engine.putRegion(new RegionId(region.getId()), region.toByteArray());
+                }
             }
             // A node has no replica count of its own to compare with.
             if (bootstrap.getRegionsCount() == 0 && !options.pdCandidate()) {
@@ -453,6 +457,11 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the coordinator of configuration changes and leadership transfers. */
     public ConfChangeCoordinator confChanges() {
         return requireRuntime().confChanges();
+    }
+
+    /** Returns the coordinator of splits and merges. */
+    public RangeChangeCoordinator rangeChanges() {
+        return requireRuntime().rangeChanges();
     }
 
     /** Returns the verifier that confirms membership changes with a region's other replicas. */

@@ -1,5 +1,6 @@
 package io.flaredb.server;
 
+import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftHost;
@@ -21,7 +22,10 @@ import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.ReplicaFlusher;
+import io.flaredb.server.region.ReplicaReconciler;
 import io.flaredb.server.stall.StallDetector;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.storage.engine.StorageEngine;
@@ -42,6 +46,7 @@ record StoreRuntime(
         RaftHost host,
         PeerRegistry regions,
         ConfChangeCoordinator confChanges,
+        RangeChangeCoordinator rangeChanges,
         MembershipVerifier verifier,
         HeartbeatScheduler heartbeats,
         HeartbeatTask heartbeatTask,
@@ -116,6 +121,24 @@ record StoreRuntime(
                         },
                         onFatal);
         MembershipVerifier verifier = new MembershipVerifier(self.storeId(), regions, storeAdmin);
+        RangeChangeCoordinator rangeChanges =
+                new RangeChangeCoordinator(
+                        engine,
+                        regions,
+                        (parent, _) -> {
+                            Region.Builder child =
+                                    parent.toBuilder().setId(pd.allocatePeerId(self.clusterId()));
+                            child.getPeersBuilderList()
+                                    .forEach(peer ->
+                                            peer.setId(pd.allocatePeerId(self.clusterId())));
+                            return child.build();
+                        },
+                        new ReplicaFlusher(engine, self.storeId(), regions, storeAdmin),
+                        new ReplicaReconciler(
+                                regions,
+                                verifier,
+                                storeAdmin,
+                                key -> pd.region(self.clusterId(), key)));
         StallDetector stallDetector = new StallDetector(engine, regions::all, confChanges);
         RegionRecoverer recoverer =
                 new RegionRecoverer(engine, regions, options.environment().clock());
@@ -147,6 +170,7 @@ record StoreRuntime(
                 host,
                 regions,
                 confChanges,
+                rangeChanges,
                 verifier,
                 heartbeats,
                 heartbeatTask,
@@ -184,6 +208,7 @@ record StoreRuntime(
     void start() {
         expiry.start();
         regions.startAll();
+        rangeChanges.start();
         heartbeats.start(heartbeatTask);
         compactor.start();
     }
@@ -217,6 +242,7 @@ record StoreRuntime(
 
     /** Stops the replicas. */
     void close() {
+        rangeChanges.close();
         expiry.close();
         compactor.close();
         regions.close();

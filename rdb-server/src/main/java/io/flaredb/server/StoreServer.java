@@ -357,7 +357,8 @@ public final class StoreServer implements AutoCloseable {
                                     new RegionService(
                                             node.router(),
                                             node.confChanges(),
-                                            node.membershipVerifier()),
+                                            node.membershipVerifier(),
+                                            node.rangeChanges()),
                                     address()));
                     server.add(
                             checkingTargetHost(

@@ -79,7 +79,12 @@ public final class TestStores implements AutoCloseable {
         running.put(id, new Running(node, server, loops));
         node.join(pd, FakeClusterClient.of(node), server.address().toString());
         server.add(node.replication());
-        server.add(new RegionService(node.router(), node.confChanges(), node.membershipVerifier()));
+        server.add(
+                new RegionService(
+                        node.router(),
+                        node.confChanges(),
+                        node.membershipVerifier(),
+                        node.rangeChanges()));
         node.start();
         return node;
     }
@@ -145,6 +150,11 @@ public final class TestStores implements AutoCloseable {
         pd.overwrite(wrong);
         long before = pd.regionLookups.get();
         await().atMost(DEADLINE).until(() -> pd.regionLookups.get() >= before + 2);
+    }
+
+    /** Replaces the descriptor that the placement driver returns for every key. */
+    public void reportToPd(Region region) {
+        pd.overwrite(region);
     }
 
     SharedPdClient pd() {

@@ -70,6 +70,18 @@ public enum FailPoint {
     CREATING,
     /** After the new replica's descriptor is durable, before the replica starts. */
     CREATED,
+    /** The child of a split has a log and a descriptor, but no data. */
+    SPLIT_SEEDED,
+    /** A split is applied, but not flushed. */
+    SPLIT_APPLIED,
+    /** A split is flushed, but the child has not started. */
+    SPLIT_FLUSHED,
+    /** The leader of a merge's target has logged the first step. */
+    MERGE_PREPARED,
+    /** All replicas of a merge's source are frozen, but nothing is decided. */
+    MERGE_FROZEN,
+    /** A merge is applied, but not flushed, and the source's replica still exists. */
+    MERGE_APPLIED,
 
     /** After an unsafe recovery has extended a replica's log, before it stores the descriptor. */
     RECOVERY_LOGGED,

@@ -13,10 +13,12 @@ import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
 import io.flaredb.kv.transaction.TransactionStore;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
+import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
@@ -143,6 +145,11 @@ public final class ApplyBatch implements AutoCloseable {
     /** Executes {@link RaftCommand.ChangeRange}, which must be the last entry of the batch. */
     void changeRange(RegionBounds next) {
         storage.advanceBounds(next);
+    }
+
+    /** Returns the executor for a batch whose only entry is a {@link RaftCommand.RangeChange}. */
+    RangeChangeExecutor rangeChanges(ReplicaStorage replicas, RegionId region) {
+        return new RangeChangeExecutor(replicas, region, storage, sessions, transactions);
     }
 
     /**

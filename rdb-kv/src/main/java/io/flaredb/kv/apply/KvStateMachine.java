@@ -59,8 +59,21 @@ public final class KvStateMachine {
         /** Handles {@link RaftCommand.UpdateRegion}. Must be idempotent and durable on return. */
         void updateRegion(Bytes descriptor);
 
-        /** Called after {@link RaftCommand.ChangeRange} is committed, and before the next entry. */
+        /**
+         * Called after a change of the range or the merge phase is committed, and before the next
+         * entry.
+         */
         default void onRangeChanged() {}
+
+        /**
+         * Creates the child's replica. It must run {@code commit}, which gives the child its keys.
+         */
+        default void split(RaftCommand.Split split, long index, Runnable commit) {
+            commit.run();
+        }
+
+        /** Called before the region takes over the keys of a frozen source. */
+        default void beforeMerge(RegionId source) {}
 
         /** Called after the entry at {@code index} is committed, and before the next entry. */
         default void updatePins(RaftCommand.PinCommand command, long index) {}
@@ -171,9 +184,54 @@ public final class KvStateMachine {
         ConflictValueBudget budget = new ConflictValueBudget();
         Iterator<CommittedEntry> remaining = entries.iterator();
         while (remaining.hasNext()) {
-            applyBatch(remaining, admin, budget, results);
+            if (storage.applyState(region).mergePhase().isFrozen()) {
+                results.add(applyFrozen(remaining.next(), admin));
+            } else {
+                applyBatch(remaining, admin, budget, results);
+            }
         }
         return results;
+    }
+
+    /**
+     * A frozen region writes nothing, not even its applied index: the target reads its state at a
+     * different time on each store.
+     */
+    private ApplyResult applyFrozen(CommittedEntry entry, AdminHandler admin) {
+        return entry.command()
+                                instanceof
+                                RaftCommand.Stamped(
+                                        _,
+                                        RaftCommand.InEpoch(long version, RaftCommand.Merge merge))
+                        && merge.step() == RaftCommand.Merge.Step.RELEASE
+                        && version == bounds().version()
+                        && version == merge.source().version()
+                ? changeRange(entry.index(), merge, admin)
+                : new ApplyResult.WrongRange();
+    }
+
+    /** Applies an entry in a batch of its own, because it reads committed state. */
+    private ApplyResult changeRange(
+            long index, RaftCommand.RangeChange command, AdminHandler admin) {
+        try (ApplyBatch batch = newBatch()) {
+            if (!batch.beginEntry(index).rangeChanges(storage, region).execute(command)) {
+                batch.commit();
+                return new ApplyResult.Blocked();
+            }
+            switch (command) {
+                case RaftCommand.Split split -> admin.split(split, index, batch::commit);
+                case RaftCommand.Merge(var step, var source)
+                        when step == RaftCommand.Merge.Step.COMMIT -> {
+                    admin.beforeMerge(source.id());
+                    batch.commit();
+                    sessions.invalidate();
+                }
+                case RaftCommand.Merge _ -> batch.commit();
+            }
+        }
+        leaseCounts.invalidate();
+        admin.onRangeChanged();
+        return DONE;
     }
 
     /** Applies entries in one batch. A checksum entry ends it, since it reads committed data. */
@@ -262,6 +320,11 @@ public final class KvStateMachine {
                         results.add(renewVersions(batch.beginEntry(entry.index()), owned));
                         // The entry is small, but the values that it rewrites may be large.
                         batch.commit();
+                        return;
+                    }
+                    case RaftCommand.RangeChange command -> {
+                        batch.commit();
+                        results.add(changeRange(entry.index(), command, admin));
                         return;
                     }
                     case RaftCommand.ChangeRange(RegionBounds next) -> {

@@ -1,6 +1,7 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.RegionBounds;
 import java.util.List;
@@ -22,6 +23,7 @@ public sealed interface RaftCommand {
             case InEpoch(_, RaftCommand command) -> command.addsData();
             case Stamped(_, RaftCommand command) -> command.addsData();
             case Tick _,
+                    RangeChange _,
                     PinCommand _,
                     Expire _,
                     ExpireAttached _,
@@ -55,7 +57,7 @@ public sealed interface RaftCommand {
                 yield false;
             }
             case InEpoch(_, RaftCommand command) -> command.needsStamp();
-            case Tick _, Expire _, PinCommand _ -> true;
+            case Tick _, Expire _, PinCommand _, RangeChange _ -> true;
             case Stamped _,
                     ExpireAttached _,
                     ResolveWrite _,
@@ -94,6 +96,7 @@ public sealed interface RaftCommand {
             case ExpireAttached(var attachments) ->
                     attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
             case Tick _,
+                    RangeChange _,
                     PinCommand _,
                     ResolveWrite _,
                     ExpireSessions _,
@@ -122,6 +125,35 @@ public sealed interface RaftCommand {
      * leave the range stay in storage for their next owner.
      */
     record ChangeRange(RegionBounds bounds) implements RaftCommand {}
+
+    /** A split, or a step of a merge. It has no effect unless the region's state allows it. */
+    sealed interface RangeChange extends RaftCommand {}
+
+    /**
+     * Gives the keys from {@code key} on to a new region.
+     *
+     * @param descriptor that of the child; opaque to the state machine
+     */
+    record Split(RegionId child, Bytes key, Bytes descriptor) implements RangeChange {}
+
+    /** A step of the two-phase commit in which a target absorbs its right neighbor, the source. */
+    record Merge(Step step, MergeSource source) implements RangeChange {
+        /** The ordinals are logged, so the order must not change. */
+        public enum Step {
+            /** The target stops changing its range and its peers. */
+            PREPARE,
+            /** The source stops serving. */
+            FREEZE,
+            /** The target takes over. Every replica must have flushed both earlier steps. */
+            COMMIT,
+            /** The target decides not to commit. */
+            ABORT,
+            /** The source serves under a new epoch version, which fences a late freeze. */
+            RELEASE,
+            /** The target deletes its record of the abort. */
+            FINISH
+        }
+    }
 
     /**
      * Advances the region time to {@code timeMillis}, unless it is already later, and then applies

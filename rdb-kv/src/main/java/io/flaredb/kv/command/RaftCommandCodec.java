@@ -2,6 +2,7 @@ package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.RegionBounds;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
@@ -30,6 +31,8 @@ import java.util.function.Function;
  * in epoch          [u8 33][u64 epoch version][any entry except stamped and in epoch]
  * change range      [u8 34][bounds, see RegionBounds]
  * mark watched      [u8 44]
+ * split             [u8 90][u64 child ID][u16 key size][key][descriptor]
+ * merge             [u8 91][u8 step][u64 source ID][u64 version][u64 conf_version]
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  *                   [u64 owner, or 0]
@@ -54,6 +57,8 @@ public final class RaftCommandCodec {
     private static final byte IN_EPOCH = 33;
     private static final byte CHANGE_RANGE = 34;
     private static final byte MARK_WATCHED = 44;
+    private static final byte SPLIT = 90;
+    private static final byte MERGE = 91;
 
     /** The tag, the request ID and the time. */
     private static final int SESSION_HEADER_BYTES = 1 + 5 * Long.BYTES + Long.BYTES;
@@ -85,6 +90,9 @@ public final class RaftCommandCodec {
             }
             case RaftCommand.Tick _, RaftCommand.MarkWatched _ -> 1;
             case RaftCommand.PinCommand pin -> PinCommandCodec.sizeOf(pin);
+            case RaftCommand.Split(_, Bytes key, Bytes descriptor) ->
+                    1 + Long.BYTES + CommandCodec.keySize(key) + descriptor.size();
+            case RaftCommand.Merge _ -> 2 + 3 * Long.BYTES;
             case RaftCommand.Expire(var keys) -> 1 + keysSize(keys);
             case RaftCommand.ExpireAttached(var attachments) ->
                     1
@@ -135,6 +143,15 @@ public final class RaftCommandCodec {
             case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
             case RaftCommand.Tick _ -> out.put(TICK);
             case RaftCommand.PinCommand pin -> PinCommandCodec.put(out, pin);
+            case RaftCommand.Split(var child, Bytes key, Bytes descriptor) ->
+                    CommandCodec.putKey(out.put(SPLIT).putLong(child.value()), key)
+                            .put(descriptor.unsafeArray());
+            case RaftCommand.Merge(var step, var source) ->
+                    out.put(MERGE)
+                            .put((byte) step.ordinal())
+                            .putLong(source.id().value())
+                            .putLong(source.version())
+                            .putLong(source.confVersion());
             case RaftCommand.MarkWatched _ -> out.put(MARK_WATCHED);
             case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
             case RaftCommand.ExpireAttached(var attachments) -> {
@@ -222,6 +239,12 @@ public final class RaftCommandCodec {
             case RENEW_VERSIONS ->
                     new RaftCommand.RenewVersions(
                             getList(in, RaftCommand.RenewVersions.MAX_KEYS, CommandCodec::getKey));
+            case SPLIT ->
+                    new RaftCommand.Split(
+                            new RegionId(in.getLong()),
+                            CommandCodec.getKey(in),
+                            CommandCodec.getRest(in));
+            case MERGE -> getMerge(in);
             case TICK -> new RaftCommand.Tick();
             case PinCommandCodec.CUT, PinCommandCodec.UPDATE_PIN -> PinCommandCodec.get(tag, in);
             case MARK_WATCHED -> new RaftCommand.MarkWatched();
@@ -254,6 +277,17 @@ public final class RaftCommandCodec {
     private static RaftCommand.ExpireAttached.Attachment getAttachment(ByteBuffer in) {
         return new RaftCommand.ExpireAttached.Attachment(
                 CommandCodec.getKey(in), CommandCodec.getLeaseId(in));
+    }
+
+    private static RaftCommand getMerge(ByteBuffer in) {
+        RaftCommand.Merge.Step[] steps = RaftCommand.Merge.Step.values();
+        int step = Byte.toUnsignedInt(in.get());
+        if (step >= steps.length) {
+            throw new IllegalArgumentException("unknown merge step " + step);
+        }
+        return new RaftCommand.Merge(
+                steps[step],
+                new MergeSource(new RegionId(in.getLong()), in.getLong(), in.getLong()));
     }
 
     private static RaftCommand getBatch(ByteBuffer in) {

@@ -72,7 +72,13 @@ public record LeaseRecord(
                 owner);
     }
 
-    Bytes encode() {
+    /** Returns this lease with another deadline. */
+    public LeaseRecord withDeadline(KeyExpiry.Deadline next) {
+        return new LeaseRecord(ttlMillis, next, extensions, owner);
+    }
+
+    /** Returns the stored form. */
+    public Bytes encode() {
         byte[] name = owner.getBytes(StandardCharsets.UTF_8);
         return Bytes.wrap(
                 ByteBuffer.allocate(HEADER_BYTES + name.length)

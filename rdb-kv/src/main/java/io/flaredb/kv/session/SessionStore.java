@@ -6,6 +6,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.mutation.WriteSet;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -36,6 +37,14 @@ public final class SessionStore {
     /** Starts tracking the session changes of one batch. Apply thread only. */
     public SessionDelta newDelta() {
         return new SessionDelta(region, table());
+    }
+
+    /**
+     * Returns the changes that add the sessions of another region. Call {@link #invalidate} after
+     * their commit.
+     */
+    public WriteSet mergeWith(RegionId source) {
+        return SessionMerger.merge(region, table(), new SessionStore(storage, source).table());
     }
 
     /** Discards the cached table. Call it if a batch that had a delta is not committed. */

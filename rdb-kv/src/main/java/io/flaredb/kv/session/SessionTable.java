@@ -142,6 +142,14 @@ final class SessionTable {
                                 .noneMatch(sessions::containsKey));
     }
 
+    /**
+     * Returns whether a session may have written here, although the table has no results under its
+     * ID.
+     */
+    boolean mayHaveLost(SessionId id) {
+        return !sessions.containsKey(id) && (session(id) != null || !mayStart(id));
+    }
+
     DedupResult.Expired expired(ClientRequestId id) {
         return new DedupResult.Expired(floors.of(id.owner()));
     }
@@ -208,6 +216,15 @@ final class SessionTable {
             inUse.evictOldestResult();
             addBytes(usage, inUse.bytes() - before);
         }
+        enforceTotalLimits(usage, changes);
+    }
+
+    /** Evicts sessions until the table is within the limits of all owners together. */
+    void enforceTotalLimits(SessionDelta changes) {
+        enforceTotalLimits(new OwnerUsage(), changes);
+    }
+
+    private void enforceTotalLimits(OwnerUsage usage, SessionDelta changes) {
         while (sessions.size() > MAX_TOTAL_SESSIONS) {
             evict(largest(usage, owner -> owner.sessions.size()).sessions.getFirst(), changes);
         }

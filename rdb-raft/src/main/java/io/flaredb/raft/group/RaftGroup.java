@@ -1,5 +1,6 @@
 package io.flaredb.raft.group;
 
+import com.google.protobuf.Message;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupListener;
@@ -13,6 +14,7 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.PeerIdCodec;
+import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.snapshot.ExportableReplica;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
 import io.flaredb.shaded.jraft.Closure;
@@ -20,10 +22,13 @@ import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.Status;
 import io.flaredb.shaded.jraft.closure.ReadIndexClosure;
 import io.flaredb.shaded.jraft.conf.Configuration;
+import io.flaredb.shaded.jraft.core.NodeImpl;
 import io.flaredb.shaded.jraft.entity.PeerId;
 import io.flaredb.shaded.jraft.entity.Task;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.option.ReadOnlyOption;
+import io.flaredb.shaded.jraft.rpc.RpcRequestClosure;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.storage.RegionId;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -421,6 +426,29 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                             next.addPeer(PeerIdCodec.of(peer));
                             return next;
                         }));
+    }
+
+    /**
+     * Starts the first election of a split's child without a timeout. Does nothing in a later term.
+     * Blocks on the disk.
+     */
+    public void startFirstElection() {
+        if (node instanceof NodeImpl running) {
+            String id = PeerIdCodec.of(self).toString();
+            running.handleTimeoutNowRequest(
+                    TimeoutNowRequest.newBuilder()
+                            .setGroupId(running.getGroupId())
+                            .setServerId(id)
+                            .setPeerId(id)
+                            .setTerm(RaftLogEditor.SEED_TERM)
+                            .build(),
+                    new RpcRequestClosure(null) {
+                        @Override
+                        public void sendResponse(Message response) {
+                            // The request is local.
+                        }
+                    });
+        }
     }
 
     PeerAdditions additions() {

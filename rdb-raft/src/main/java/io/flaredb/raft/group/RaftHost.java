@@ -222,8 +222,7 @@ public final class RaftHost implements AutoCloseable {
         JRaftExecutors.of(options.role()).registerGroup(groupId);
         RaftPeer self = new RaftPeer(options.storeId(), peerId);
         SnapshotFetcher fetcher =
-                new SnapshotFetcher(
-                        region, self, options, engine.replicas(), machine::range, connections);
+                new SnapshotFetcher(region, self, options, engine.replicas(), machine, connections);
         RaftLog log = engine.replicas().log(region);
         RaftGroup<R> group =
                 new RaftGroup<>(

@@ -171,7 +171,11 @@ final class StateMachineAdapter<R> implements StateMachine {
 
     @Override
     public void onSnapshotSave(SnapshotWriter writer, Closure done) {
-        snapshots.save(engine.appliedIndex(region), done);
+        if (machine.allowsCompaction()) {
+            snapshots.save(engine.appliedIndex(region), done);
+        } else {
+            done.run(new Status(RaftError.EBUSY, "a split or merge needs the log"));
+        }
     }
 
     @Override

@@ -22,10 +22,13 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Inspects a replica's stored Raft log, and extends it without consensus for an unsafe recovery.
- * JRaft's {@code resetPeers} is not sufficient for that, because it changes only memory.
+ * Inspects a replica's stored Raft log, and extends it without consensus for a split or an unsafe
+ * recovery. JRaft's {@code resetPeers} is not sufficient for that, because it changes only memory.
  */
 public final class RaftLogEditor {
+    /** The term in which the child of a split starts. It has no leader. */
+    public static final long SEED_TERM = 1;
+
     private static final int ENTRIES_PER_APPEND = 256;
 
     private final StorageEngine engine;
@@ -120,6 +123,23 @@ public final class RaftLogEditor {
         }
     }
 
+    /**
+     * Starts an empty log after a snapshot, so that a replica that is added later receives the
+     * existing data.
+     */
+    public void seed(long index, List<RaftPeer> voters) {
+        restartAfter(index, SEED_TERM, voters);
+        log.save(new HardState(SEED_TERM, ""));
+    }
+
+    private void restartAfter(long index, long term, List<RaftPeer> voters) {
+        SnapshotMeta.Builder meta =
+                SnapshotMeta.newBuilder().setLastIncludedIndex(index).setLastIncludedTerm(term);
+        voters.forEach(voter -> meta.addPeers(PeerIdCodec.of(voter).toString()));
+        log.saveSnapshot(meta.build().toByteArray());
+        log.reset(index + 1);
+    }
+
     private static LogEntry configurationOf(List<PeerId> voters) {
         LogEntry entry = new LogEntry(EntryType.ENTRY_TYPE_CONFIGURATION);
         entry.setPeers(voters);
@@ -134,14 +154,7 @@ public final class RaftLogEditor {
         long end = lastIndex();
         if (end > log.lastIndex()) {
             engine.replicas().flush();
-            log.saveSnapshot(
-                    SnapshotMeta.newBuilder()
-                            .setLastIncludedIndex(end)
-                            .setLastIncludedTerm(term)
-                            .addPeers(PeerIdCodec.of(voter).toString())
-                            .build()
-                            .toByteArray());
-            log.reset(end + 1);
+            restartAfter(end, term, List.of(voter));
         }
     }
 

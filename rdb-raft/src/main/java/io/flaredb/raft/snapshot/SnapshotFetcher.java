@@ -1,10 +1,10 @@
 package io.flaredb.raft.snapshot;
 
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.raft.transport.ConnectionPool;
@@ -15,7 +15,6 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,7 +33,7 @@ public final class SnapshotFetcher implements AutoCloseable {
     private final RaftPeer self;
     private final RaftOptions options;
     private final ReplicaStorage replicas;
-    private final Supplier<KeyRange> range;
+    private final StateMachine<?> machine;
     private final ConnectionPool connections;
 
     // Guarded by this.
@@ -48,13 +47,13 @@ public final class SnapshotFetcher implements AutoCloseable {
             RaftPeer self,
             RaftOptions options,
             ReplicaStorage replicas,
-            Supplier<KeyRange> range,
+            StateMachine<?> machine,
             ConnectionPool connections) {
         this.region = region;
         this.self = self;
         this.options = options;
         this.replicas = replicas;
-        this.range = range;
+        this.machine = machine;
         this.connections = connections;
     }
 
@@ -113,7 +112,7 @@ public final class SnapshotFetcher implements AutoCloseable {
      * attempt can fail before it contacts the sender.
      */
     private void checkSpace(long bytes) {
-        long replacedBytes = bytes == 0 ? 0 : replicas.approximateSizeBytes(range.get());
+        long replacedBytes = bytes == 0 ? 0 : replicas.approximateSizeBytes(machine.range());
         try {
             replicas.checkSpaceForSnapshot(bytes, replacedBytes);
         } catch (NotWritableException e) {
@@ -142,7 +141,8 @@ public final class SnapshotFetcher implements AutoCloseable {
                 expectedMeta,
                 () -> replicas.staging("in-" + self),
                 this::checkSpace,
-                replicas.diskSpace()::hasSpaceForHistory);
+                replicas.diskSpace()::hasSpaceForHistory,
+                machine::checkSnapshot);
     }
 
     private SnapshotReceiver start(

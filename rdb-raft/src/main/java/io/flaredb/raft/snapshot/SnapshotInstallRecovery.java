@@ -92,9 +92,8 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     }
 
     private void run() {
-        LOG.warn(
-                "region {}: a snapshot install was interrupted when this store"
-                        + " stopped; fetching a new snapshot",
+        LOG.info(
+                "region {}: fetching a snapshot, because an install was interrupted or this store missed a split",
                 region);
         try {
             while (!tryRestoreFromAnyPeer()) {

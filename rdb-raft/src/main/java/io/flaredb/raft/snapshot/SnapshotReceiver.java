@@ -30,6 +30,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.LongPredicate;
 import java.util.function.Supplier;
@@ -51,6 +52,7 @@ final class SnapshotReceiver extends SnapshotCopier
     private final Supplier<Path> staging;
     private final LongConsumer checkSpace;
     private final LongPredicate hasSpaceForHistory;
+    private final Consumer<ApplyState> checkState;
     private volatile @Nullable ClientCallStreamObserver<FetchRegionRequest> call;
 
     // Guarded by this.
@@ -81,13 +83,16 @@ final class SnapshotReceiver extends SnapshotCopier
      *     latest
      * @param checkSpace throws if the given number of bytes does not fit or disk space is low
      * @param hasSpaceForHistory tests the size of a snapshot that includes the watch history
+     * @param checkState throws if the replica must not install a snapshot with this state
      */
     SnapshotReceiver(
             RaftPeer from,
             @Nullable SnapshotMeta expectedMeta,
             Supplier<Path> staging,
             LongConsumer checkSpace,
-            LongPredicate hasSpaceForHistory) {
+            LongPredicate hasSpaceForHistory,
+            Consumer<ApplyState> checkState) {
+        this.checkState = checkState;
         this.from = from;
         this.expectedMeta = expectedMeta;
         this.staging = staging;
@@ -115,7 +120,7 @@ final class SnapshotReceiver extends SnapshotCopier
     }
 
     private void onHeader(RegionHeader received) throws IOException {
-        var _ = applyStateOf(received); // fails the transfer now if the state is invalid
+        checkState.accept(applyStateOf(received));
         if (header != null) {
             throw new IOException("received a second snapshot header");
         }
@@ -172,6 +177,7 @@ final class SnapshotReceiver extends SnapshotCopier
             fail("the snapshot's size or checksum does not match its trailer");
             return;
         }
+        checkState.accept(applyStateOf(header)); // the replica may have advanced
         closeFile();
         synchronized (this) {
             if (!aborted) {

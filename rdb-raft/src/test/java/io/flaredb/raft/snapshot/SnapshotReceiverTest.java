@@ -34,7 +34,12 @@ class SnapshotReceiverTest {
 
     private final SnapshotReceiver receiver =
             new SnapshotReceiver(
-                    SENDER, snapshot(10).meta(), this::staging, bytes -> {}, bytes -> bytes < 100);
+                    SENDER,
+                    snapshot(10).meta(),
+                    this::staging,
+                    bytes -> {},
+                    bytes -> bytes < 100,
+                    _ -> {});
 
     private Path staging() {
         return directory;

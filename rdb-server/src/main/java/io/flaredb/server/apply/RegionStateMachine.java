@@ -13,7 +13,9 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ApplyState;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,6 +34,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final ChecksumWorker worker;
     private final RegionClock clock;
     private final SnapshotPins pins;
+    private final Neighbors neighbors;
     private final long lastIndexAtStart;
     private final KvStateMachine.AdminHandler admin = new StoreAdminHandler();
 
@@ -43,7 +46,10 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         /** Returns the peers in the current metadata. Any thread. */
         List<RaftPeer> peers();
 
-        /** Publishes the range that the state machine has applied. Apply thread only. */
+        /**
+         * Publishes the range and the merge phase that the state machine has applied. Apply thread
+         * only.
+         */
         void publishBounds();
 
         /**
@@ -54,6 +60,20 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
         /** Adopts the range of an installed snapshot, and its peers if they are newer. */
         void installDescriptor(byte[] descriptor);
+    }
+
+    /**
+     * The other replicas on the store, as far as splits and merges involve them. Apply thread only.
+     */
+    public interface Neighbors {
+        /** See {@link KvStateMachine.AdminHandler#split}. */
+        void split(Region child, long index, Runnable commit);
+
+        /** See {@link KvStateMachine.AdminHandler#beforeMerge}. */
+        void beforeMerge(RegionId source);
+
+        /** Returns whether the child of a split still depends on this region's log. */
+        boolean needsLog();
     }
 
     /**
@@ -70,7 +90,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             ChecksumResults results,
             ChecksumWorker worker,
             RegionClock clock,
-            SnapshotPins pins) {
+            SnapshotPins pins,
+            Neighbors neighbors) {
+        this.neighbors = neighbors;
         this.pins = pins;
         this.engine = engine;
         this.kv = kv;
@@ -136,6 +158,17 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     }
 
     @Override
+    public void checkSnapshot(ApplyState snapshot) {
+        engine.replicas().checkInstallable(kv.region(), kv.bounds(), snapshot);
+    }
+
+    /** A frozen replica rejects snapshots, so it must be able to catch up from the log. */
+    @Override
+    public boolean allowsCompaction() {
+        return !engine.applyState(kv.region()).mergePhase().isFrozen() && !neighbors.needsLog();
+    }
+
+    @Override
     public byte[] snapshotMetadata() {
         return descriptorHolder.current().toByteArray();
     }
@@ -167,8 +200,22 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
         @Override
         public void updateRegion(Bytes descriptor) {
+            descriptorHolder.applyDescriptor(parse(descriptor));
+        }
+
+        @Override
+        public void split(RaftCommand.Split split, long index, Runnable commit) {
+            neighbors.split(parse(split.descriptor()), index, commit);
+        }
+
+        @Override
+        public void beforeMerge(RegionId source) {
+            neighbors.beforeMerge(source);
+        }
+
+        private Region parse(Bytes descriptor) {
             try {
-                descriptorHolder.applyDescriptor(Region.parseFrom(descriptor.unsafeArray()));
+                return Region.parseFrom(descriptor.unsafeArray());
             } catch (InvalidProtocolBufferException e) {
                 throw new DataCorruptionException(
                         "the Raft log of region "

@@ -1,13 +1,14 @@
 package io.flaredb.server.apply;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.SnapshotHandle;
 import io.flaredb.proto.kv.SnapshotNotFound;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.PinnedView;
+import io.flaredb.storage.engine.PinnedRange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionVariable;
@@ -15,6 +16,7 @@ import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,9 +35,13 @@ public final class SnapshotPins {
      *
      * @param timeMillis the region time of the cut
      */
-    public record Pin(PinnedView view, long timeMillis, long epochVersion) {}
+    public record Pin(PinnedRange view, long timeMillis) {}
 
-    private record Claimed(Pin pin, Map<SnapshotHandle, Long> deadlines) {}
+    private record Claimed(Pin pin, Map<SnapshotHandle, Long> deadlines) {
+        Claimed withView(PinnedRange view) {
+            return new Claimed(new Pin(view, pin.timeMillis()), new HashMap<>(deadlines));
+        }
+    }
 
     private final StorageEngine engine;
     private final RegionId region;
@@ -65,9 +71,11 @@ public final class SnapshotPins {
                     add(
                             cut,
                             new Pin(
-                                    engine.pin(),
-                                    state.regionTimeMillis(),
-                                    state.bounds().version()));
+                                    new PinnedRange(
+                                            state.bounds().range(),
+                                            engine.pin(),
+                                            state.regionTimeMillis()),
+                                    state.regionTimeMillis()));
             case RaftCommand.UpdatePin update -> update(update, state.regionTimeMillis());
         }
     }
@@ -96,6 +104,57 @@ public final class SnapshotPins {
             }
         }
         expire();
+    }
+
+    /** Gives the child of a split the snapshots of its range. */
+    public void inherit(SnapshotPins parent, KeyRange range) {
+        Map<Long, Claimed> inherited = parent.slice(range);
+        synchronized (this) {
+            pins.putAll(inherited);
+            resetFirstTimestamp();
+        }
+    }
+
+    /**
+     * Extends the snapshots to the source of a merge, and drops those that either replica lacks.
+     */
+    public void merge(KeyRange range, SnapshotPins source, KeyRange sourceRange) {
+        Map<Long, Claimed> right = source.slice(sourceRange);
+        synchronized (this) {
+            Map<Long, Claimed> left = slice(range);
+            release(pins);
+            for (long timestamp : List.copyOf(left.keySet())) {
+                Claimed other = right.remove(timestamp);
+                if (other != null) {
+                    Claimed own = Objects.requireNonNull(left.remove(timestamp));
+                    pins.put(timestamp, own.withView(own.pin().view().concat(other.pin().view())));
+                }
+            }
+            release(left);
+            resetFirstTimestamp();
+        }
+        release(right);
+    }
+
+    private synchronized Map<Long, Claimed> slice(KeyRange range) {
+        Map<Long, Claimed> slices = new HashMap<>();
+        pins.forEach((timestamp, claimed) -> {
+            if (claimed.pin().view().covers(range)) {
+                slices.put(timestamp, claimed.withView(claimed.pin().view().slice(range)));
+            }
+        });
+        return slices;
+    }
+
+    private synchronized void resetFirstTimestamp() {
+        firstTimestamp = pins.keySet().stream().reduce(Long.MAX_VALUE, Math::min);
+    }
+
+    private static void release(Map<Long, Claimed> pins) {
+        for (Claimed each : pins.values()) {
+            each.pin().view().close();
+        }
+        pins.clear();
     }
 
     /** Removes the handles that have expired, and releases the pins that have none left. */
@@ -158,7 +217,6 @@ public final class SnapshotPins {
     /** Releases all pins, and ignores later cuts. */
     public synchronized void close() {
         closed = true;
-        pins.values().forEach(each -> each.pin().view().close());
-        pins.clear();
+        release(pins);
     }
 }

@@ -9,13 +9,16 @@ import io.flaredb.proto.region.DestroyReplicaRequest;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionBlockingStub;
 import io.flaredb.proto.region.FlareStoreGrpc;
+import io.flaredb.proto.region.FlushReplicaRequest;
 import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.MembershipVerifier;
+import io.flaredb.server.region.ReplicaFlusher;
 import io.flaredb.server.region.StoreAdminClient;
+import io.flaredb.storage.RegionId;
 import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
@@ -42,7 +45,7 @@ public record GrpcStoreAdminClient(
         long clusterId,
         long ownStoreId,
         ToLongFunction<Region> sizeBytes)
-        implements StoreAdminClient, MembershipVerifier.MembershipSource {
+        implements StoreAdminClient, MembershipVerifier.MembershipSource, ReplicaFlusher.Remote {
     private static final long QUERY_TIMEOUT_SECONDS = 3;
     private static final long CALL_TIMEOUT_SECONDS = 30;
 
@@ -92,6 +95,22 @@ public record GrpcStoreAdminClient(
                 stub ->
                         stub.withDeadlineAfter(QUERY_TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .getMembership(request));
+    }
+
+    @Override
+    public void flush(RegionId region, Peer peer, long index) {
+        var request =
+                FlushReplicaRequest.newBuilder()
+                        .setClusterId(clusterId)
+                        .setRegionId(region.value())
+                        .setPeer(peer)
+                        .setIndex(index);
+        call(peer.getStoreId(), stub -> stub.flushReplica(request.build()));
+    }
+
+    @Override
+    public boolean hasResponded(ChangeRejectedException failure) {
+        return isRejection(Status.fromThrowable(failure));
     }
 
     /** Returns the banned stores that another store knows, or none if it has no cached address. */

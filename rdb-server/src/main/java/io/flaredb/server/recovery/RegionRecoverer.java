@@ -197,6 +197,7 @@ public final class RegionRecoverer {
                     RaftCommand.MarkWatched _,
                     RaftCommand.UpdateRegion _,
                     RaftCommand.ChangeRange _,
+                    RaftCommand.RangeChange _,
                     RaftCommand.ComputeHash _ ->
                     Stream.empty();
         };

@@ -8,6 +8,7 @@ import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.raft.NotCaughtUpException;
 import io.flaredb.raft.RaftFailure;
+import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -161,6 +162,7 @@ public final class ConfChangeCoordinator {
                     "region %s has %d replicas, which is the maximum"
                             .formatted(region.id(), before.getPeersCount()));
         }
+        checkNotMerging(region);
         requireSnapshotIfRangeChanged(region);
         region.setJoiningPeer(added); // the new peer's store asks for it
         try {
@@ -197,7 +199,7 @@ public final class ConfChangeCoordinator {
      *
      * @throws RegionException NotLeader, or ServerIsBusy if the descriptor is not updated in time
      */
-    private static Region upToDateDescriptor(RegionPeer region) {
+    static Region upToDateDescriptor(RegionPeer region) {
         List<Peer> voters =
                 callGroup(region, () -> region.group().voters()).stream()
                         .map(PeerRegistry::protoPeer)
@@ -233,6 +235,8 @@ public final class ConfChangeCoordinator {
         for (int attempts = 1; ; attempts++) {
             long startNanos = System.nanoTime();
             try {
+                checkNotMerging(region);
+                region.checkEpochVersion(before.getEpoch().getVersion());
                 awaitConfChange(region, region.group().addPeer(PeerRegistry.raftPeer(joining)));
                 return;
             } catch (ChangeFailedException e) {
@@ -324,6 +328,7 @@ public final class ConfChangeCoordinator {
             throw RegionErrors.notLeader(region, region.state().leader());
         }
         boolean isAlive = isAlive(region, removed);
+        checkNotMerging(region);
         awaitConfChange(region, region.group().removePeer(PeerRegistry.raftPeer(removed)));
         Region after =
                 awaitDescriptorUpdate(
@@ -500,8 +505,19 @@ public final class ConfChangeCoordinator {
         return await(region, synced, DESCRIPTOR_UPDATE_TIMEOUT);
     }
 
+    /**
+     * Both regions of a merge must stay on the same stores. Only a leader has applied all steps.
+     */
+    static void checkNotMerging(RegionPeer region) {
+        region.checkIsLeader();
+        if (region.mergePhase() != MergePhase.NONE) {
+            throw RegionErrors.serverIsBusy(
+                    BUSY_BACKOFF, "region " + region.id() + " is being merged");
+        }
+    }
+
     /** Runs a change, or throws ServerIsBusy if the region is already running one. */
-    private static <T> T runExclusively(RegionPeer region, Supplier<T> change) {
+    static <T> T runExclusively(RegionPeer region, Supplier<T> change) {
         if (!region.tryBeginChange()) {
             throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
         }
@@ -562,7 +578,7 @@ public final class ConfChangeCoordinator {
     }
 
     /** Waits for a future, and cancels it after {@code timeout}. */
-    private static <T> T await(RegionPeer region, CompletableFuture<T> future, Duration timeout) {
+    static <T> T await(RegionPeer region, CompletableFuture<T> future, Duration timeout) {
         try {
             return future.get(timeout.toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException e) {
@@ -579,7 +595,7 @@ public final class ConfChangeCoordinator {
     }
 
     /** Returns a region error if the change never started, and otherwise a failed change. */
-    private static RuntimeException mapFailure(RegionPeer region, ExecutionException e) {
+    static RuntimeException mapFailure(RegionPeer region, ExecutionException e) {
         Throwable failure = e.getCause() == null ? e : e.getCause();
         return RegionErrors.of(region, failure) instanceof RegionException rejected
                 ? rejected

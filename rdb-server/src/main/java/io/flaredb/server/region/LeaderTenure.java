@@ -9,8 +9,8 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * A period in which one replica leads its region with one term and one key range. It ends when
- * either changes or the replica stops. State that only a leader keeps belongs to one instance, and
- * is rebuilt from storage for the next. Thread-safe.
+ * either changes, a merge freezes the region, or the replica stops. State that only a leader keeps
+ * belongs to one instance, and is rebuilt from storage for the next. Thread-safe.
  */
 public final class LeaderTenure {
     private final RegionPeer peer;
@@ -44,7 +44,8 @@ public final class LeaderTenure {
     public boolean isCurrent() {
         return !ended.isDone()
                 && peer.state().equals(state)
-                && peer.epochVersion() == epochVersion();
+                && peer.epochVersion() == epochVersion()
+                && !peer.mergePhase().isFrozen();
     }
 
     /** Throws {@link #endedError} unless this period continues. */
@@ -56,6 +57,9 @@ public final class LeaderTenure {
 
     /** Returns the error that makes a client refresh its route and retry. */
     public RegionException endedError() {
+        if (peer.mergePhase().isFrozen()) {
+            return RegionErrors.frozen(peer);
+        }
         return peer.epochVersion() != epochVersion()
                 ? RegionErrors.epochNotMatch(peer.descriptor())
                 : RegionErrors.notLeader(peer, peer.state().leader());

@@ -112,7 +112,8 @@ public final class MembershipVerifier {
 
     /**
      * Confirms that a region's leader is adding a peer on this store. If the store has an older
-     * replica of the region, also confirms that replica's removal.
+     * replica of the region, also confirms that replica's removal. A peer that is already a member
+     * has missed a split, and is created at once.
      *
      * @return the descriptor from which to create the replica, or null if it exists already
      * @throws IllegalArgumentException if the region or the peer is invalid
@@ -122,6 +123,10 @@ public final class MembershipVerifier {
         validate(region, peer);
         RegionPeer existing = regions.find(new RegionId(region.getId()));
         if (existing != null && existing.self().equals(peer)) {
+            return null;
+        }
+        if (region.getEpoch().getVersion() > 1 && region.getPeersList().contains(peer)) {
+            createMissing(region.getId(), peer, leaderStoreId);
             return null;
         }
         if (decommissioning) {
@@ -147,6 +152,40 @@ public final class MembershipVerifier {
             confirmRemoval(existing, view.getRegion());
         }
         return view.getRegion();
+    }
+
+    private void createMissing(long regionId, Peer peer, long senderStoreId) {
+        GetMembershipResponse view = query(senderStoreId, regionId);
+        if (view == null
+                || view.getRegion().getId() != regionId
+                || !view.getRegion().getPeersList().contains(peer)) {
+            throw new ChangeRejectedException(
+                    "store %s has not confirmed that peer %s is a member"
+                            .formatted(
+                                    Long.toUnsignedString(senderStoreId),
+                                    Long.toUnsignedString(peer.getId())),
+                    null);
+        }
+        validate(view.getRegion(), peer);
+        regions.createMissing(view.getRegion(), peer);
+    }
+
+    /**
+     * Returns whether a replica of {@code hint} confirms that a merge has ended the region of
+     * {@code replica}.
+     */
+    boolean confirmMerged(RegionPeer replica, Region hint) {
+        return supersedes(hint, replica)
+                && hint.getPeersList().stream()
+                        .map(peer -> query(peer.getStoreId(), hint.getId()))
+                        .anyMatch(view -> view != null && supersedes(view.getRegion(), replica));
+    }
+
+    /** A region keeps its start key for as long as it exists. */
+    private static boolean supersedes(Region other, RegionPeer replica) {
+        return other.getId() != replica.id().value()
+                && RegionEpochs.compareRanges(other, replica.descriptor()) > 0
+                && RegionPeer.rangeOf(other).contains(replica.range().startInclusive());
     }
 
     /**

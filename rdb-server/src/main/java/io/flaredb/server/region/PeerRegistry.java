@@ -10,6 +10,7 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.scheduler.BatchingExecutor;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
@@ -21,11 +22,13 @@ import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
-import java.util.ArrayList;
+import io.flaredb.storage.meta.MergePhase;
+import io.flaredb.storage.raftlog.HardState;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -63,7 +66,14 @@ public final class PeerRegistry {
     private final ProposalLimiter proposalLimiter = new ProposalLimiter(new BatchingExecutor());
     // Guarded by this.
     private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
+    private volatile Runnable changeListener = () -> {};
     private boolean running; // guarded by this
+
+    /**
+     * Makes a split atomic for overlap checks. An apply thread cannot take the monitor, whose
+     * holder may be waiting for it.
+     */
+    private final Object splitLock = new Object();
 
     /** The estimated size of the snapshot that a new replica is about to receive. */
     private record PendingSnapshot(RegionPeer peer, long bytes, long sinceNanos) {
@@ -106,17 +116,32 @@ public final class PeerRegistry {
 
     /** Starts the stored replicas, and completes any interrupted removals. */
     public synchronized void startAll() {
+        // All replicas are registered first, because a replayed split or merge involves two.
         Map.copyOf(engine.regions())
                 .forEach((id, stored) -> {
                     Region descriptor = RegionPeer.parse(id, stored);
                     Peer self = RegionPeer.peerOn(descriptor, storeId);
-                    if (self == null || engine.replicas().isBeingDestroyed(id)) {
+                    if (isUnflushedChild(id, descriptor)) {
+                        engine.replicas().discard(id); // the parent replays the split
+                    } else if (self == null
+                            || engine.replicas().isBeingDestroyed(id)
+                            || engine.applyState(id).mergePhase() == MergePhase.MERGED) {
                         destroyData(peer(descriptor, Peer.getDefaultInstance()));
                     } else {
-                        start(peer(descriptor, self));
+                        RegionPeer stopped = peer(descriptor, self);
+                        stopped.publishBounds();
+                        peers.put(id, stopped);
                     }
                 });
+        List.copyOf(peers.values()).forEach(this::start);
         running = true;
+    }
+
+    private boolean isUnflushedChild(RegionId id, Region descriptor) {
+        return descriptor.getEpoch().getVersion() > 1
+                && engine.appliedIndex(id) == 0
+                && !engine.replicas().isInstalling(id)
+                && engine.replicas().log(id).snapshot() != null;
     }
 
     private RegionPeer peer(Region descriptor, Peer self) {
@@ -145,7 +170,7 @@ public final class PeerRegistry {
      */
     public RegionPeer ofKey(Bytes key) {
         for (RegionPeer peer : peers.values()) {
-            if (peer.range().contains(key)) {
+            if (peer.range().contains(key) && peer.mergePhase() != MergePhase.MERGED) {
                 return peer;
             }
         }
@@ -210,14 +235,7 @@ public final class PeerRegistry {
         if (!region.getPeersList().contains(self)) {
             created.assumeMembership();
         }
-        for (RegionPeer existing : new ArrayList<>(peers.values())) {
-            if (!existing.id().equals(created.id())
-                    && !existing.range().intersect(created.range()).isEmpty()) {
-                throw new IllegalArgumentException(
-                        "region %s overlaps region %s on this store"
-                                .formatted(created.id(), existing.id()));
-            }
-        }
+        checkNoOverlap(created);
         RegionPeer existing = peers.get(created.id());
         if (existing != null && existing.self().equals(self)) {
             return;
@@ -239,12 +257,167 @@ public final class PeerRegistry {
         } catch (NotWritableException e) {
             throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
         }
+        discardSeed(created.id());
         FailPoint.CREATING.reached();
         engine.putRegion(created.id(), created.descriptor().toByteArray());
         FailPoint.CREATED.reached();
         pendingSnapshots.put(
                 created.id(), new PendingSnapshot(created, sizeBytes, clock.nanoTime()));
         start(created);
+    }
+
+    private void checkNoOverlap(RegionPeer created) {
+        synchronized (splitLock) {
+            for (RegionPeer existing : peers.values()) {
+                if (!existing.id().equals(created.id())
+                        && !existing.range().intersect(created.range()).isEmpty()) {
+                    throw new IllegalArgumentException(
+                            "region %s overlaps region %s on this store"
+                                    .formatted(created.id(), existing.id()));
+                }
+            }
+        }
+    }
+
+    /** A crash during a split can leave a seeded log without a descriptor. */
+    private void discardSeed(RegionId id) {
+        if (engine.replicas().log(id).snapshot() != null) {
+            engine.replicas().discard(id);
+        }
+    }
+
+    /**
+     * Creates a member of a region whose split this store has skipped. It fetches its data from any
+     * replica before it votes.
+     *
+     * @throws IllegalArgumentException if it overlaps a replica, or may have voted before
+     */
+    synchronized void createMissing(Region region, Peer self) {
+        checkRunning();
+        RegionPeer created = peer(region, self);
+        validate(created);
+        checkNoOverlap(created);
+        if (peers.containsKey(created.id()) || engine.replicas().hasTombstone(created.id())) {
+            throw new IllegalArgumentException(
+                    "this store has or had a replica of region " + created.id());
+        }
+        discardSeed(created.id());
+        engine.replicas().log(created.id()).save(new HardState(RaftLogEditor.SEED_TERM, ""));
+        engine.replicas().requireSnapshot(created.id());
+        engine.putRegion(created.id(), region.toByteArray());
+        start(created);
+    }
+
+    /** Removes the replica of a region that a merge has ended, unless its target still needs it. */
+    synchronized void removeMerged(RegionPeer source) {
+        if (running && peers.get(source.id()) == source && !isNeededByTarget(source)) {
+            destroy(source);
+        }
+    }
+
+    /**
+     * The target's replica reads the source when it applies the merge. During an install, its phase
+     * is unknown.
+     */
+    private boolean isNeededByTarget(RegionPeer source) {
+        return source.mergePhase() == MergePhase.FROZEN
+                && peers.values().stream()
+                        .filter(left ->
+                                left.range().endExclusive().equals(source.range().startInclusive()))
+                        .anyMatch(left -> {
+                            long generation = engine.replicas().generation(left.id());
+                            return left.mergePhase() == MergePhase.PREPARED
+                                    || engine.replicas().isInstalling(left.id())
+                                    || generation != engine.replicas().generation(left.id());
+                        });
+    }
+
+    /**
+     * Returns whether a region's right neighbor on this store may be a child that has never had a
+     * leader.
+     */
+    boolean hasLeaderlessChild(RegionPeer parent) {
+        Bytes end = parent.range().endExclusive();
+        return !end.isEmpty()
+                && peers.values().stream()
+                        .filter(right ->
+                                right.range().startInclusive().equals(end)
+                                        && right.epochVersion() > 1
+                                        && right.state().leader() == null
+                                        && !right.isMembershipAssumed())
+                        .map(right -> engine.replicas().log(right.id()))
+                        .anyMatch(entries -> entries.lastIndex() < entries.firstIndex());
+    }
+
+    /** Runs on the apply thread of one replica. */
+    private final class LocalNeighbors implements RegionStateMachine.Neighbors {
+        private final RegionPeer replica;
+
+        LocalNeighbors(RegionPeer replica) {
+            this.replica = replica;
+        }
+
+        @Override
+        public void split(Region descriptor, long index, Runnable commit) {
+            RegionId id = new RegionId(descriptor.getId());
+            runAsync("region-split", () -> RangeChangeProposer.announceCommit(replica));
+            Peer self =
+                    engine.replicas().hasTombstone(id)
+                            ? null
+                            : RegionPeer.peerOn(descriptor, storeId);
+            new RaftLogEditor(engine, id)
+                    .seed(
+                            index,
+                            descriptor.getPeersList().stream()
+                                    .map(PeerRegistry::raftPeer)
+                                    .toList());
+            engine.putRegion(
+                    id,
+                    (self == null ? descriptor.toBuilder().clearPeers().build() : descriptor)
+                            .toByteArray());
+            FailPoint.SPLIT_SEEDED.reached();
+            commit.run();
+            FailPoint.SPLIT_APPLIED.reached();
+            engine.replicas().flush(id, index); // the child's log cannot restore the inherited data
+            FailPoint.SPLIT_FLUSHED.reached();
+            if (self == null) {
+                engine.replicas().destroy(id, RegionPeer.rangeOf(descriptor));
+                return;
+            }
+            RegionPeer child = peer(descriptor, self);
+            child.clock().resetTo(engine.applyState(id).regionTimeMillis());
+            child.pins().inherit(replica.pins(), child.range());
+            synchronized (splitLock) {
+                peers.put(id, child);
+            }
+            replica.publishBounds(); // before the child can accept a write
+            runAsync("region-split", () -> startChild(child));
+        }
+
+        @Override
+        public void beforeMerge(RegionId sourceId) {
+            RegionPeer source = Objects.requireNonNull(peers.get(sourceId));
+            replica.pins().merge(replica.range(), source.pins(), source.range());
+            replica.clock()
+                    .recordOutageSince(
+                            replica.clock()
+                                    .nowMillis()); // the holders of leases must find the target
+        }
+
+        /**
+         * Otherwise the other replicas could skip the split, and this store would have the only
+         * copy of the child.
+         */
+        @Override
+        public boolean needsLog() {
+            return hasLeaderlessChild(replica) && engine.replicas().hasAmpleSpace();
+        }
+    }
+
+    private synchronized void startChild(RegionPeer child) {
+        if (running && peers.get(child.id()) == child) {
+            start(child);
+        }
     }
 
     /**
@@ -384,7 +557,8 @@ public final class PeerRegistry {
                         peer.checksums(),
                         checksumWorker,
                         peer.clock(),
-                        peer.pins());
+                        peer.pins(),
+                        new LocalNeighbors(peer));
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
@@ -412,9 +586,21 @@ public final class PeerRegistry {
                 });
     }
 
+    /** Sets an action that follows every call of {@code onChange}. */
+    void setChangeListener(Runnable listener) {
+        changeListener = listener;
+    }
+
     private void onChanged(RegionPeer peer) {
         var _ = peer.tenure(); // ends the previous one
         onChange.accept(peer);
+        changeListener.run();
+        for (RegionPeer source : peers.values()) {
+            if (source != peer && source.mergePhase() == MergePhase.MERGED) {
+                FailPoint.MERGE_APPLIED.reached();
+                runAsync("region-removal", () -> removeMerged(source));
+            }
+        }
     }
 
     /** Called when the log has removed this peer from the region. */
@@ -425,10 +611,12 @@ public final class PeerRegistry {
     }
 
     private void destroy(RegionPeer peer) {
-        REMOVAL_LOG.log(
-                "removing peer {} of region {} from this store",
-                Long.toUnsignedString(peer.self().getId()),
-                peer.id());
+        if (peer.mergePhase() != MergePhase.MERGED) {
+            REMOVAL_LOG.log(
+                    "removing peer {} of region {} from this store",
+                    Long.toUnsignedString(peer.self().getId()),
+                    peer.id());
+        }
         peers.remove(peer.id());
         pendingSnapshots.remove(peer.id());
         peer.remove();

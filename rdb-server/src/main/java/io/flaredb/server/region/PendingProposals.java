@@ -4,7 +4,6 @@ import io.flaredb.kv.apply.ApplyResult;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -13,7 +12,6 @@ import java.util.function.Supplier;
  * their outcome would be unknown. Thread-safe.
  */
 final class PendingProposals {
-    private static final long POLL_INTERVAL_NANOS = 500_000;
 
     private final RegionPeer region;
     private final AtomicInteger inFlight = new AtomicInteger();
@@ -43,6 +41,7 @@ final class PendingProposals {
                         throw RegionErrors.of(region, failure);
                     }
                     if (applied instanceof ApplyResult.WrongRange) {
+                        region.checkNotFrozen();
                         throw RegionErrors.epochNotMatch(region.descriptor());
                     }
                     return toResult.apply(applied);
@@ -63,10 +62,7 @@ final class PendingProposals {
     /** See {@link RegionPeer#pauseProposals}. */
     void pause(Duration timeout) {
         pauses.incrementAndGet();
-        long deadlineNanos = System.nanoTime() + timeout.toNanos();
-        while (inFlight.get() > 0 && System.nanoTime() - deadlineNanos < 0) {
-            LockSupport.parkNanos(POLL_INTERVAL_NANOS);
-        }
+        var _ = Polling.await(timeout, () -> inFlight.get() == 0);
     }
 
     void resume() {

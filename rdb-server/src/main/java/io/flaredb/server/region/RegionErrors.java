@@ -17,6 +17,7 @@ import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
@@ -76,6 +77,13 @@ public final class RegionErrors {
                 RegionError.newBuilder()
                         .setEpochNotMatch(EpochNotMatch.newBuilder().addCurrentRegions(current))
                         .build());
+    }
+
+    /** Returns the error of a region that a merge has stopped. */
+    static RegionException frozen(RegionPeer region) {
+        return region.mergePhase() == MergePhase.MERGED
+                ? regionNotFound(region.id().value())
+                : serverIsBusy(DEFAULT_BACKOFF, "region " + region.id() + " is being merged");
     }
 
     static RegionException keyNotInRegion(Bytes key, Region region) {

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
+import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.restore.RestorePhase;
@@ -29,6 +30,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionBounds;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -83,6 +85,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
     private volatile RegionBounds bounds; // written before the descriptor
     private volatile Region descriptor;
+    private volatile boolean drainingTransactions;
+    private MergePhase publishedPhase = MergePhase.NONE; // confined to the apply thread
+
     private volatile boolean membershipAssumed; // see isMembershipAssumed()
     private volatile boolean removalConfirmed; // see isRemovalConfirmed()
     private volatile boolean removed; // the data is deleted or about to be
@@ -202,7 +207,36 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return bounds.version();
     }
 
-    /** Returns the current tenure, or null unless this replica leads. Ends an outdated one. */
+    /** Returns the applied phase of the region's merge. */
+    public MergePhase mergePhase() {
+        return engine.applyState(id).mergePhase();
+    }
+
+    /**
+     * Throws ServerIsBusy if a merge has stopped the region, or RegionNotFound if it has ended it.
+     */
+    public void checkNotFrozen() {
+        if (mergePhase().isFrozen()) {
+            throw RegionErrors.frozen(this);
+        }
+    }
+
+    /**
+     * Sets whether this leader rejects new transactions, so that a split or merge finds no locks.
+     */
+    void setDrainingTransactions(boolean value) {
+        drainingTransactions = value;
+    }
+
+    /** Returns whether the replica has data and takes part in its Raft group. */
+    boolean isRunning() {
+        return group != null && !removed && !engine.replicas().isInstalling(id);
+    }
+
+    /**
+     * Returns the current tenure, or null unless this replica leads and serves. Ends an outdated
+     * one.
+     */
     public @Nullable LeaderTenure tenure() {
         LeaderTenure last = tenure.get();
         if (last != null && last.isCurrent()) {
@@ -210,7 +244,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         }
         GroupState state = state();
         LeaderTenure next =
-                state.role() == GroupState.Role.LEADER
+                state.role() == GroupState.Role.LEADER && !mergePhase().isFrozen()
                         ? new LeaderTenure(this, state, bounds)
                         : null;
         if (tenure.compareAndSet(last, next) && last != null) {
@@ -224,6 +258,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     public LeaderTenure requireTenure() {
         LeaderTenure current = tenure();
         if (current == null) {
+            checkNotFrozen();
             throw RegionErrors.notLeader(this, state().leader());
         }
         return current;
@@ -324,11 +359,39 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             Function<ApplyResult, R> toResult) {
         ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
         Supplier<CompletableFuture<ApplyResult>> proposal =
-                () -> barrier.submit(entry, () -> batcher.add(entry, epochVersion, executor));
+                () ->
+                        barrier.submit(
+                                entry,
+                                () ->
+                                        drainingTransactions && isPrepare(entry)
+                                                ? CompletableFuture.failedFuture(
+                                                        RegionErrors.serverIsBusy())
+                                                : batcher.add(entry, epochVersion, executor));
         return pendingProposals.add(
-                () -> inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal)),
+                () -> {
+                    checkNotFrozen();
+                    return inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal));
+                },
                 onComplete,
                 toResult);
+    }
+
+    private static boolean isPrepare(RaftCommand entry) {
+        return entry instanceof RaftCommand.Write(Command.Prepare _)
+                || entry instanceof RaftCommand.IdempotentWrite(_, _, Command.Prepare _);
+    }
+
+    /**
+     * Proposes a range change that takes effect only with the leader state and the epoch version
+     * under which it was checked.
+     */
+    CompletableFuture<ApplyResult> proposeRangeChange(
+            GroupState state, long epochVersion, RaftCommand.RangeChange change) {
+        RaftCommand entry = new RaftCommand.InEpoch(epochVersion, change);
+        return pendingProposals.add(
+                () -> barrier.submit(entry, () -> proposeStamped(group(), state, entry)),
+                () -> {},
+                applied -> applied);
     }
 
     private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
@@ -337,7 +400,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             return CompletableFuture.failedFuture(RegionErrors.notLeader(this, null));
         }
         return entry.needsStamp()
-                ? proposeStamped(running, entry)
+                ? proposeStamped(running, running.state(), entry)
                 : running.propose(RaftCommandCodec.encode(entry), entry);
     }
 
@@ -346,8 +409,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * then followed every stamp of another leader that can precede this entry.
      */
     private CompletableFuture<ApplyResult> proposeStamped(
-            RaftGroup<ApplyResult> running, RaftCommand entry) {
-        GroupState state = running.state();
+            RaftGroup<ApplyResult> running, GroupState state, RaftCommand entry) {
         if (state.role() != GroupState.Role.LEADER) {
             return CompletableFuture.failedFuture(RegionErrors.notLeader(this, state.leader()));
         }
@@ -411,6 +473,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @see #checkSpaceForData
      */
     public CompletableFuture<Long> confirmWritable() {
+        checkNotFrozen();
         checkNotRestoring();
         checkSpaceForData();
         return readIndex(Consistency.READ_INDEX);
@@ -539,6 +602,10 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return changing.compareAndSet(false, true);
     }
 
+    boolean isChanging() {
+        return changing.get();
+    }
+
     void endChange() {
         changing.set(false);
     }
@@ -625,8 +692,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         checkEpochVersion(epochVersion);
     }
 
-    /** Throws EpochNotMatch unless the replica has this epoch version. */
+    /** Throws a region error unless the replica serves this epoch version. */
     public void checkEpochVersion(long epochVersion) {
+        checkNotFrozen();
         if (bounds.version() != epochVersion) {
             throw RegionErrors.epochNotMatch(descriptor);
         }
@@ -684,7 +752,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     @Override
     public void publishBounds() {
         RegionBounds applied = stateMachine.bounds();
-        if (!applied.equals(bounds)) {
+        MergePhase phase = mergePhase();
+        if (!applied.equals(bounds) || phase != publishedPhase) {
+            publishedPhase = phase;
             bounds = applied;
             descriptor = withBounds(descriptor, applied);
             notifyWaiters();

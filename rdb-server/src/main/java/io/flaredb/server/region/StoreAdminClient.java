@@ -4,14 +4,15 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 
 /**
- * The calls with which a leader manages replicas on other stores. Both methods are idempotent and
+ * The calls with which a leader manages replicas on other stores. The calls are idempotent and
  * blocking.
  */
 public interface StoreAdminClient {
     /**
      * Creates an empty replica on the peer's store.
      *
-     * @param region the current descriptor, which does not list the peer
+     * @param region the current descriptor, which lists the peer only if its store has missed a
+     *     split
      * @throws IllegalArgumentException if the store does not exist
      * @throws ChangeRejectedException if the store does not respond or rejects the request
      */
@@ -25,4 +26,9 @@ public interface StoreAdminClient {
      * @throws ChangeRejectedException if the store does not respond or rejects the request
      */
     void destroyReplica(Region region, Peer peer);
+
+    /** Returns whether a failed call was rejected by the store itself. */
+    default boolean hasResponded(ChangeRejectedException failure) {
+        return true;
+    }
 }

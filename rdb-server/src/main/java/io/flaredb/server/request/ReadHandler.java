@@ -8,6 +8,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvOperation.Read;
@@ -73,7 +74,14 @@ final class ReadHandler {
 
         <T extends @Nullable Object> T run(Function<RegionPeer, T> source) {
             checkNotRestoring();
-            T response = source.apply(region);
+            T response;
+            try {
+                response = source.apply(region);
+            } catch (RegionException e) {
+                region.checkDataUnchanged(
+                        snapshotInstalls, epochVersion); // a merge moves the pins of snapshots
+                throw e;
+            }
             checkNotRestoring();
             region.checkDataUnchanged(snapshotInstalls, epochVersion);
             return response;

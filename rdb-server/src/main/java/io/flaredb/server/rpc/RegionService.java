@@ -1,6 +1,7 @@
 package io.flaredb.server.rpc;
 
 import com.google.protobuf.MessageLite;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Region;
@@ -15,12 +16,18 @@ import io.flaredb.proto.region.CreateReplicaResponse;
 import io.flaredb.proto.region.DestroyReplicaRequest;
 import io.flaredb.proto.region.DestroyReplicaResponse;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionImplBase;
+import io.flaredb.proto.region.FlushReplicaRequest;
+import io.flaredb.proto.region.FlushReplicaResponse;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
+import io.flaredb.proto.region.MergeRegionRequest;
+import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
+import io.flaredb.proto.region.SplitRegionRequest;
+import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
@@ -28,10 +35,12 @@ import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
+import io.flaredb.server.region.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.RequestFailure;
+import io.flaredb.storage.RegionId;
 import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.Status;
@@ -63,10 +72,15 @@ public final class RegionService extends FlareRegionImplBase {
     private final MembershipVerifier verifier;
     private final RegionRouter router;
     private final ConfChangeCoordinator confChanges;
+    private final RangeChangeCoordinator rangeChanges;
     private final SecureRandom random = new SecureRandom();
 
     public RegionService(
-            RegionRouter router, ConfChangeCoordinator confChanges, MembershipVerifier verifier) {
+            RegionRouter router,
+            ConfChangeCoordinator confChanges,
+            MembershipVerifier verifier,
+            RangeChangeCoordinator rangeChanges) {
+        this.rangeChanges = rangeChanges;
         this.verifier = verifier;
         this.router = router;
         this.confChanges = confChanges;
@@ -116,6 +130,54 @@ public final class RegionService extends FlareRegionImplBase {
                                     confChanges.removePeer(
                                             region, request.getStoreId(), request.getForce()))
                             .build();
+                });
+    }
+
+    @Override
+    public void splitRegion(SplitRegionRequest request, StreamObserver<SplitRegionResponse> out) {
+        run(
+                request,
+                request.getContext().getClusterId(),
+                out,
+                error -> SplitRegionResponse.newBuilder().setRegionError(error).build(),
+                () ->
+                        rangeChanges.split(
+                                router.leader(request.getContext()),
+                                Bytes.wrap(request.getKey().toByteArray()),
+                                request.getAutoMerge()));
+    }
+
+    @Override
+    public void mergeRegion(MergeRegionRequest request, StreamObserver<MergeRegionResponse> out) {
+        run(
+                request,
+                request.getContext().getClusterId(),
+                out,
+                error -> MergeRegionResponse.newBuilder().setRegionError(error).build(),
+                () -> {
+                    RegionPeer target = router.leader(request.getContext());
+                    return MergeRegionResponse.newBuilder()
+                            .setRegion(rangeChanges.merge(target, request.getSourceRegionId()))
+                            .build();
+                });
+    }
+
+    @Override
+    public void flushReplica(
+            FlushReplicaRequest request, StreamObserver<FlushReplicaResponse> out) {
+        run(
+                request,
+                request.getClusterId(),
+                out,
+                null,
+                () -> {
+                    rangeChanges
+                            .flusher()
+                            .flushLocal(
+                                    new RegionId(request.getRegionId()),
+                                    request.getPeer(),
+                                    request.getIndex());
+                    return FlushReplicaResponse.getDefaultInstance();
                 });
     }
 

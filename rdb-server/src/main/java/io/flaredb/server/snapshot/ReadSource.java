@@ -54,13 +54,17 @@ public record ReadSource(StorageEngine engine) {
     }
 
     private static <R> R readPin(RegionPeer region, long timestamp, Query<R> query) {
+        KeyRange range = region.range();
         SnapshotPins.Pin pin = region.pins().find(timestamp);
-        if (pin == null || pin.epochVersion() != region.epochVersion()) {
+        if (pin == null || !pin.view().covers(range)) {
             throw RegionErrors.snapshotNotFound(region, timestamp);
         }
         try {
-            return query.run(pin.view(), region.range(), pin::timeMillis);
+            return query.run(pin.view(), range, () -> 0);
         } catch (PinnedView.ReleasedException _) {
+            if (!pin.equals(region.pins().find(timestamp))) {
+                return readPin(region, timestamp, query); // a merge may have replaced it
+            }
             throw RegionErrors.snapshotNotFound(region, timestamp);
         }
     }

@@ -64,7 +64,8 @@ class RegionStateMachineTest {
                 checks,
                 new ChecksumWorker(engine, failure -> {}),
                 clock,
-                new SnapshotPins(engine, REGION, clock));
+                new SnapshotPins(engine, REGION, clock),
+                new NoNeighbors());
     }
 
     @AfterEach
@@ -133,5 +134,22 @@ class RegionStateMachineTest {
 
         @Override
         public void installDescriptor(byte[] descriptor) {}
+    }
+
+    private static final class NoNeighbors implements RegionStateMachine.Neighbors {
+        @Override
+        public void split(Region child, long index, Runnable commit) {
+            throw new AssertionError();
+        }
+
+        @Override
+        public void beforeMerge(RegionId source) {
+            throw new AssertionError();
+        }
+
+        @Override
+        public boolean needsLog() {
+            return false;
+        }
     }
 }

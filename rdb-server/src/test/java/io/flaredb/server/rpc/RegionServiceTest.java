@@ -55,7 +55,8 @@ class RegionServiceTest {
                     new RegionService(
                             store.node().router(),
                             store.node().confChanges(),
-                            store.node().membershipVerifier());
+                            store.node().membershipVerifier(),
+                            store.node().rangeChanges());
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
@@ -81,7 +82,8 @@ class RegionServiceTest {
             new RegionService(
                             store.node().router(),
                             store.node().confChanges(),
-                            store.node().membershipVerifier())
+                            store.node().membershipVerifier(),
+                            store.node().rangeChanges())
                     .getHash(
                             GetHashRequest.newBuilder()
                                     .setContext(store.context())

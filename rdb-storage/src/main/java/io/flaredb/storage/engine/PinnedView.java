@@ -40,12 +40,22 @@ public final class PinnedView implements KvView, AutoCloseable {
     private final RocksStore store;
     private final Snapshot snapshot;
     private final AtomicBoolean closed = new AtomicBoolean();
-    private final AtomicInteger references = new AtomicInteger(1); // the owner and each read
+    private final AtomicInteger references; // each owner and each read
 
     PinnedView(RocksHandle handle, RocksStore store) {
         this.handle = handle;
         this.store = store;
         this.snapshot = store.snapshot();
+        this.references = new AtomicInteger(1);
+    }
+
+    /** Shares the data of an open view. Both must be closed. */
+    PinnedView(PinnedView shared) {
+        this.handle = shared.handle;
+        this.store = shared.store;
+        this.snapshot = shared.snapshot;
+        this.references = shared.references;
+        references.incrementAndGet();
     }
 
     @Override

@@ -20,6 +20,7 @@ import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine.BatchFiller;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.MergePhase;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateKey.Kind;
@@ -387,6 +388,46 @@ public final class ReplicaStorage {
         });
         installing.put(region, false);
         FailPoint.INSTALLED.reached();
+    }
+
+    /**
+     * Checks that a snapshot takes no keys from another replica, and undoes no step of a merge. A
+     * range may grow only into a frozen source.
+     *
+     * @param own the replica's current bounds
+     * @throws IllegalStateException if the snapshot must not be installed
+     */
+    public void checkInstallable(RegionId region, RegionBounds own, ApplyState snapshot) {
+        ApplyState applied = applyState(region);
+        RegionBounds next = snapshot.bounds();
+        boolean undoesMerge =
+                switch (applied.mergePhase()) {
+                    case NONE -> false;
+                    case PREPARED, ABORTED -> snapshot.appliedIndex() < applied.appliedIndex();
+                    case FROZEN -> !next.isNewerThan(own);
+                    case MERGED -> true;
+                };
+        if (undoesMerge || own.version() > Math.max(1, next.version())) {
+            throw new IllegalStateException("the snapshot is not newer than the replica");
+        }
+        KeyRange range = snapshot.rangeOr(own.range());
+        KeyRange allowed =
+                frozenIn(range, region).values().stream()
+                        .map(ApplyState::bounds)
+                        .filter(source ->
+                                next.isNewerThan(source)
+                                        && source.range()
+                                                .startInclusive()
+                                                .equals(own.range().endExclusive()))
+                        .map(source ->
+                                new KeyRange(
+                                        own.range().startInclusive(),
+                                        source.range().endExclusive()))
+                        .findAny()
+                        .orElse(own.range());
+        if (!allowed.intersect(range).equals(range)) {
+            throw new IllegalStateException("the snapshot has keys that the replica does not own");
+        }
     }
 
     /** Returns the other regions that are frozen and start in a range. */

@@ -10,6 +10,7 @@ import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -96,6 +97,7 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.InEpoch(1, writes.getFirst()));
         commands.add(new RaftCommand.ChangeRange(new RegionBounds(2, KeyRange.ALL)));
         commands.add(new RaftCommand.ComputeHash(6));
+        commands.add(new RaftCommand.Merge(RaftCommand.Merge.Step.ABORT, MergeSource.NONE));
         commands.add(new RaftCommand.RaiseVersionBase(7));
         commands.add(new RaftCommand.MarkWatched());
         commands.add(new RaftCommand.Cut(7, List.of(new SnapshotHandle("alice", 1, 1_000, false))));

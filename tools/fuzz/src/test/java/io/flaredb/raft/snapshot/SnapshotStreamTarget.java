@@ -85,7 +85,12 @@ public final class SnapshotStreamTarget implements FuzzTarget {
     public void run(byte[] input) throws IOException {
         SnapshotReceiver receiver =
                 new SnapshotReceiver(
-                        new RaftPeer(2, 2), null, this::createStaging, bytes -> {}, bytes -> true);
+                        new RaftPeer(2, 2),
+                        null,
+                        this::createStaging,
+                        bytes -> {},
+                        bytes -> true,
+                        _ -> {});
         RecordingCall call = new RecordingCall();
         receiver.beforeStart(call);
         Map<String, ByteString> expected = new TreeMap<>();

@@ -1,0 +1,89 @@
+package io.flaredb.server.region;
+
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Makes the replicas of a region apply and flush their logs up to an index. Thread-safe. */
+public record ReplicaFlusher(
+        StorageEngine engine, long storeId, PeerRegistry regions, Remote otherStores) {
+    private static final Duration APPLY_TIMEOUT = Duration.ofSeconds(5);
+
+    /** Calls {@link #flushLocal} on another store. */
+    @FunctionalInterface
+    public interface Remote {
+        void flush(RegionId region, Peer peer, long index);
+    }
+
+    /**
+     * Blocks until a replica on this store is running and durable up to an index.
+     *
+     * @throws ChangeRejectedException if it has not applied that index after five seconds
+     */
+    public void flushLocal(RegionId id, Peer peer, long index) {
+        boolean applied =
+                Polling.await(
+                        APPLY_TIMEOUT,
+                        () -> {
+                            RegionPeer replica = regions.find(id);
+                            return replica != null
+                                    && replica.self().equals(peer)
+                                    && Long.compareUnsigned(engine.appliedIndex(id), index) >= 0
+                                    && replica.isRunning();
+                        });
+        if (!applied) {
+            throw new ChangeRejectedException(
+                    "the replica of region " + id + " is missing or lagging", null);
+        }
+        engine.replicas().flush(id, index);
+    }
+
+    /** Completes when the local replica and enough others for a majority have flushed. */
+    CompletableFuture<Void> flushMajority(Region region, long index) {
+        return flush(region, index, region.getPeersCount() / 2);
+    }
+
+    /** Completes when every replica has flushed what the local one has applied. */
+    CompletableFuture<Void> flushAll(Region region) {
+        return flush(
+                region,
+                engine.appliedIndex(new RegionId(region.getId())),
+                region.getPeersCount() - 1);
+    }
+
+    private CompletableFuture<Void> flush(Region region, long index, int requiredOthers) {
+        RegionId id = new RegionId(region.getId());
+        AtomicInteger missing = new AtomicInteger(requiredOthers);
+        AtomicInteger toleratedFailures =
+                new AtomicInteger(region.getPeersCount() - 1 - requiredOthers);
+        CompletableFuture<Void> others =
+                requiredOthers == 0
+                        ? CompletableFuture.completedFuture(null)
+                        : new CompletableFuture<>();
+        for (Peer peer : region.getPeersList()) {
+            if (peer.getStoreId() != storeId) {
+                var _ =
+                        start(() -> otherStores.flush(id, peer, index))
+                                .whenComplete((_, failure) -> {
+                                    if (failure == null && missing.decrementAndGet() == 0) {
+                                        others.complete(null);
+                                    } else if (failure != null
+                                            && toleratedFailures.getAndDecrement() == 0) {
+                                        others.completeExceptionally(failure);
+                                    }
+                                });
+            }
+        }
+        Peer self = Objects.requireNonNull(RegionPeer.peerOn(region, storeId));
+        return CompletableFuture.allOf(others, start(() -> flushLocal(id, self, index)));
+    }
+
+    private static CompletableFuture<Void> start(Runnable work) {
+        return CompletableFuture.runAsync(work, Thread.ofVirtual().name("replica-flush")::start);
+    }
+}

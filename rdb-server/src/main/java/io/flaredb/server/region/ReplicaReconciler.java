@@ -1,0 +1,132 @@
+package io.flaredb.server.region;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Repairs the effects of a split or merge that a store has skipped through a snapshot: it creates
+ * the missing replicas of a child on other stores, and removes merged regions from this one.
+ */
+public final class ReplicaReconciler {
+    private static final Logger log = LoggerFactory.getLogger(ReplicaReconciler.class);
+    private static final long OWN_STORE = 0;
+
+    private final PeerRegistry regions;
+    private final MembershipVerifier verifier;
+    private final StoreAdminClient storeAdmin;
+    private final Function<Bytes, Optional<Region>> routes;
+    private final Set<Long> busyStores = ConcurrentHashMap.newKeySet();
+
+    /** The unresponsive peers that are known to exist. */
+    private final Set<Peer> existing = ConcurrentHashMap.newKeySet();
+
+    private Set<RegionPeer> stalled = Set.of(); // as of the last sweep
+
+    /**
+     * Creates a reconciler.
+     *
+     * @param routes returns PD's descriptor of the region with a key; may block
+     */
+    public ReplicaReconciler(
+            PeerRegistry regions,
+            MembershipVerifier verifier,
+            StoreAdminClient storeAdmin,
+            Function<Bytes, Optional<Region>> routes) {
+        this.regions = regions;
+        this.verifier = verifier;
+        this.storeAdmin = storeAdmin;
+        this.routes = routes;
+    }
+
+    /**
+     * Starts the work that is due, without waiting for it. One thread must call it periodically.
+     */
+    void sweep() {
+        Set<RegionPeer> before = stalled;
+        stalled =
+                regions.all().stream()
+                        .filter(each ->
+                                each.state().leader() == null || each.mergePhase().isFrozen())
+                        .collect(Collectors.toSet());
+        Set<RegionPeer> suspects =
+                stalled.stream().filter(before::contains).collect(Collectors.toSet());
+        if (!suspects.isEmpty()) {
+            startFor(OWN_STORE, () -> suspects.forEach(this::removeIfMerged));
+        }
+
+        Map<Peer, Region> silent = new HashMap<>();
+        for (RegionPeer replica : regions.all()) {
+            if (replica.epochVersion() > 1
+                    && replica.isRunning()
+                    && !replica.mergePhase().isFrozen()) {
+                Region descriptor = replica.descriptor();
+                List<Long> unresponsive =
+                        replica.isLeader() ? replica.unresponsivePeerIds() : List.of();
+                descriptor.getPeersList().stream()
+                        .filter(peer ->
+                                !peer.equals(replica.self())
+                                        && (suspects.contains(replica)
+                                                || unresponsive.contains(peer.getId())))
+                        .forEach(peer -> silent.put(peer, descriptor));
+            }
+        }
+        existing.retainAll(silent.keySet());
+        silent.entrySet().stream()
+                .filter(each -> !existing.contains(each.getKey()))
+                .collect(Collectors.groupingBy(each -> each.getKey().getStoreId()))
+                .forEach((store, peers) ->
+                        startFor(
+                                store,
+                                () ->
+                                        peers.forEach(each ->
+                                                createIfMissing(each.getValue(), each.getKey()))));
+    }
+
+    private void removeIfMerged(RegionPeer replica) {
+        if (routes.apply(replica.range().startInclusive())
+                .filter(hint -> verifier.confirmMerged(replica, hint))
+                .isPresent()) {
+            regions.removeMerged(replica);
+        }
+    }
+
+    /** Throws if the store is unreachable, which skips its other peers. */
+    private void createIfMissing(Region region, Peer peer) {
+        try {
+            storeAdmin.createReplica(region, peer);
+            existing.add(peer);
+        } catch (ChangeRejectedException e) {
+            if (!storeAdmin.hasResponded(e)) {
+                throw e;
+            }
+            log.debug("region {}: {}", region.getId(), e.getMessage());
+        }
+    }
+
+    private void startFor(long store, Runnable work) {
+        if (busyStores.add(store)) {
+            Thread.ofVirtual()
+                    .name("replica-reconciler")
+                    .start(() -> {
+                        try {
+                            work.run();
+                        } catch (RuntimeException e) {
+                            log.debug("reconciling replicas failed and will be retried", e);
+                        } finally {
+                            busyStores.remove(store);
+                        }
+                    });
+        }
+    }
+}

@@ -1,0 +1,242 @@
+package io.flaredb.server.region;
+
+import static io.flaredb.server.TestStores.DEADLINE;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.MergeSource;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommand.Merge;
+import io.flaredb.kv.command.RaftCommand.Merge.Step;
+import io.flaredb.storage.meta.MergePhase;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+@Tag("full")
+class SplitAndMergeFaultTest extends SplitAndMergeFixture {
+    @BeforeEach
+    void startThreeStores() {
+        startCluster(1, 2, 3);
+    }
+
+    private void lead(long region, long store) {
+        onLeader(
+                region,
+                leader -> {
+                    nodeOf(leader).confChanges().transferLeader(leader, store);
+                    return store;
+                });
+        eventually(() -> replica(store, region).orElseThrow().isLeader());
+    }
+
+    /**
+     * Does a merge on store 1 up to its decision. The target stays locked, so nothing aborts it.
+     */
+    private MergeSource freeze(long child) {
+        assertConverges(LEFT, child);
+        lead(LEFT, 1);
+        RegionPeer target = leader(LEFT);
+        eventually(target::tryBeginChange);
+        MergeSource attempt = MergeCoordinator.attemptOf(leader(child).descriptor());
+        target.propose(new Merge(Step.PREPARE, attempt)).join();
+        for (long store : up) {
+            eventually(() ->
+                    replica(store, child).orElseThrow().mergePhase() == MergePhase.FROZEN
+                            && replica(store, LEFT).orElseThrow().mergePhase()
+                                    == MergePhase.PREPARED);
+            stores.node(store).engine().replicas().flush();
+        }
+        return attempt;
+    }
+
+    private void commit(MergeSource attempt) {
+        RegionPeer target = leader(LEFT);
+        assertThat(target.propose(new Merge(Step.COMMIT, attempt)).join())
+                .isEqualTo(new ApplyResult.Done());
+        target.endChange();
+    }
+
+    @Test
+    void childElectsALeaderWithAReplicaThatSkippedTheSplitWhileAnotherIsDown() {
+        stop(3);
+        long child = split();
+        put(child, "y");
+        compactLogs();
+        stop(2);
+        start(3);
+        put(child, "z");
+        assertConverges(LEFT, child);
+        assertThat(has(3, "y")).isTrue();
+        assertThat(replica(3, LEFT).orElseThrow().snapshotInstallCount()).isPositive();
+    }
+
+    @Test
+    void storeCatchesUpOnSeveralSkippedSplits() {
+        stop(3);
+        long child = split();
+        long grandchild =
+                onLeader(
+                                child,
+                                leader ->
+                                        nodeOf(leader)
+                                                .rangeChanges()
+                                                .split(leader, Bytes.utf8("t"), false))
+                        .getRight()
+                        .getId();
+        compactLogs();
+        start(3);
+        assertConverges(LEFT, child, grandchild);
+    }
+
+    @Test
+    void mergeWithADownReplicaIsRejectedWithoutFreezing() {
+        long child = split();
+        stop(3);
+        RegionPeer target = leader(LEFT);
+        long version = leader(child).epochVersion();
+        await().atMost(DEADLINE)
+                .untilAsserted(() ->
+                        assertThatThrownBy(() -> nodeOf(target).rangeChanges().merge(target, child))
+                                .isInstanceOf(ChangeRejectedException.class)
+                                .hasMessageContaining("store 3"));
+        put(child, "y");
+        assertThat(leader(child).epochVersion()).isEqualTo(version);
+    }
+
+    @Test
+    void frozenLeaderServesNothingAndKeepsItsPeers() {
+        long child = split();
+        freeze(child);
+        RegionPeer source = leader(child);
+        assertThatThrownBy(() ->
+                        source.checkDataUnchanged(
+                                source.snapshotInstallCount(), source.epochVersion()))
+                .isInstanceOf(RegionException.class);
+        assertThatThrownBy(
+                        source.propose(
+                                        new RaftCommand.Write(
+                                                new Command.RawDelete(Bytes.utf8("x"))))
+                                ::join)
+                .hasCauseInstanceOf(RegionException.class);
+        assertThatThrownBy(() -> nodeOf(source).confChanges().removePeer(source, 3, true))
+                .isInstanceOf(RegionException.class);
+        assertThat(source.tenure()).isNull();
+    }
+
+    @Test
+    void nextLeaderAbortsTheMergeOfAFailedCoordinator() {
+        long child = split();
+        MergeSource attempt = freeze(child);
+        stop(1);
+        put(child, "y");
+        assertThat(leader(LEFT).propose(new Merge(Step.COMMIT, attempt)).join())
+                .isEqualTo(new ApplyResult.Blocked());
+        assertThat(leader(child).propose(new Merge(Step.FREEZE, attempt)).join())
+                .isEqualTo(new ApplyResult.Blocked());
+        start(1);
+        assertConverges(LEFT, child);
+        merge(child);
+        assertConverges(LEFT);
+    }
+
+    @Test
+    void cleanupKeepsAFrozenSourceUntilItsLaggingTargetHasMerged() {
+        long child = split();
+        MergeSource attempt = freeze(child);
+        stores.node(3).router().registry().removeMerged(replica(3, child).orElseThrow());
+        assertThat(replica(3, child)).isPresent();
+        stop(3);
+        commit(attempt);
+        start(3);
+        assertConverges(LEFT);
+    }
+
+    @Test
+    void replicaSkipsAMergeThroughASnapshot() {
+        MergeSource attempt = freeze(split());
+        stop(3);
+        commit(attempt);
+        put(LEFT, "y");
+        compactLogs();
+        start(3);
+        assertConverges(LEFT);
+        assertThat(replica(3, LEFT).orElseThrow().snapshotInstallCount()).isPositive();
+    }
+
+    @Test
+    void replicaSkipsAMergeAndASplitAtTheSameKey() {
+        MergeSource attempt = freeze(split());
+        stop(3);
+        commit(attempt);
+        long child = split();
+        compactLogs();
+        start(3);
+        stores.reportToPd(leader(child).descriptor());
+        assertConverges(LEFT, child);
+    }
+
+    @Test
+    void replicaThatIsAddedAfterAMergeDoesNotReplayIt() {
+        merge(split());
+        start(4);
+        onLeader(LEFT, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+        assertConverges(LEFT);
+    }
+
+    @Test
+    void mergesRaceWithLeadershipTransfers() {
+        for (int round = 0; round < 12; round++) {
+            long child = split();
+            RegionPeer moving = leader(round % 2 == 0 ? LEFT : child);
+            var transfer =
+                    CompletableFuture.runAsync(() -> {
+                        var _ =
+                                Polling.await(
+                                        Duration.ofSeconds(5),
+                                        () -> moving.mergePhase() != MergePhase.NONE);
+                        var _ = moving.group().transferLeadership();
+                    });
+            await().atMost(DEADLINE)
+                    .ignoreException(ChangeFailedException.class)
+                    .until(() ->
+                            onLeader(
+                                    LEFT,
+                                    leader ->
+                                            leader.range().equals(KeyRange.ALL)
+                                                    || nodeOf(leader)
+                                                            .rangeChanges()
+                                                            .merge(leader, child)
+                                                            .getEndKey()
+                                                            .isEmpty()));
+            transfer.join();
+            assertConverges(LEFT);
+        }
+    }
+
+    @Test
+    void splitRacesWithAddingAndRemovingAReplica() {
+        start(4);
+        var move =
+                CompletableFuture.runAsync(() -> {
+                    onLeader(LEFT, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+                    onLeader(
+                            LEFT,
+                            leader -> nodeOf(leader).confChanges().removePeer(leader, 3, true));
+                });
+        eventually(() -> replica(4, LEFT).isPresent());
+        long child = split();
+        move.join();
+        for (long store : up) {
+            boolean isMember = RegionPeer.peerOn(leader(child).descriptor(), store) != null;
+            eventually(() -> has(store, "x") == isMember && has(store, "k") == (store != 3));
+        }
+    }
+}

@@ -1,0 +1,74 @@
+package io.flaredb.server.region;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.meta.Region;
+import org.junit.jupiter.api.Test;
+
+class SplitAndMergeTest extends SplitAndMergeFixture {
+    @Test
+    void replicasSplitAndMergeAlike() {
+        startCluster(1, 2, 3);
+        long child = split();
+        put(child, "y");
+        assertConverges(LEFT, child);
+        assertThat(RegionPeer.boundsOf(merge(child)).range()).isEqualTo(KeyRange.ALL);
+        put(LEFT, "z");
+        assertConverges(LEFT);
+        assertThat(up).allMatch(store -> has(store, "y") && has(store, "z"));
+    }
+
+    @Test
+    void splitAndMergeSurviveRestarts() {
+        startCluster(1);
+        long child = split();
+        stop(1);
+        start(1);
+        assertConverges(LEFT, child);
+        merge(child);
+        stop(1);
+        start(1);
+        assertConverges(LEFT);
+    }
+
+    @Test
+    void badInputChangesNothing() {
+        startCluster(1);
+        long child = split();
+        RegionPeer right = leader(child);
+        Region before = right.descriptor();
+        RangeChangeCoordinator changes = stores.node(1).rangeChanges();
+        assertThatThrownBy(() -> changes.split(right, SPLIT_KEY, false))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining("already the start");
+        assertThatThrownBy(() -> changes.merge(right, LEFT))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining("only neighbors");
+        assertThat(right.descriptor()).isEqualTo(before);
+    }
+
+    @Test
+    void replicaThatIsAddedToAChildReceivesTheInheritedKeys() {
+        startCluster(1);
+        long child = split();
+        start(2);
+        onLeader(child, leader -> nodeOf(leader).confChanges().addPeer(leader, 2));
+        eventually(() -> has(2, "x"));
+        assertThat(has(2, "k")).isFalse();
+        assertThatThrownBy(() -> stores.node(1).rangeChanges().merge(leader(LEFT), child))
+                .hasMessageContaining("not on the same stores");
+    }
+
+    @Test
+    void destroyedChildIsNotCreatedAgain() {
+        startCluster(1);
+        long child = split();
+        Region descriptor = leader(child).descriptor();
+        PeerRegistry registry = stores.node(1).router().registry();
+        registry.removeMerged(leader(child));
+        assertThatThrownBy(() -> registry.createMissing(descriptor, descriptor.getPeers(0)))
+                .hasMessageContaining("has or had a replica");
+    }
+}
