@@ -1,5 +1,11 @@
 package io.flaredb.embedded;
 
+import io.flaredb.client.OutcomeUnknownException;
+import java.util.function.Function;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.bytes.Bytes;
+
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ActivitySample;
@@ -30,6 +36,9 @@ import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.proto.kv.RegionError;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -155,7 +164,28 @@ final class EmbeddedBackend implements Backend {
                                 .toList());
     }
 
-    /** Runs a query on the calling thread. The placement driver serves these from memory. */
+    @Override public CompletableFuture<SplitRegionResponse> splitRegion(Bytes key, boolean autoMerge, Deadline deadline) {
+return changeRange(key, region -> node.rangeChanges().split(region, key, autoMerge), deadline); }
+
+@Override public CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline) {
+return changeRange(target.range().startInclusive(), region -> {
+if (region.id().value() != target.id()) { throw new IllegalArgumentException("region " + Long.toUnsignedString(target.id()) + " does not exist"); }
+return node.rangeChanges().merge(region, sourceId); }, deadline); }
+
+/** Runs a blocking change of the region that contains a key. */
+private <T> CompletableFuture<T> changeRange(Bytes key, Function<RegionPeer, T> change, Deadline deadline) {
+return retry.run(deadline, () -> {
+fatal.check();
+return CompletableFuture.supplyAsync(() -> change.apply(node.regionOf(key)), Thread::startVirtualThread).orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS).exceptionally(error -> { throw changeFailure(error); });
+}); }
+
+private static RuntimeException changeFailure(Throwable error) {
+if (error instanceof TimeoutException) { return new OutcomeUnknownException("the embedded store has not finished the change yet", error); }
+RegionError rejection = RequestFailure.regionErrorOf(error);
+return rejection != null ? EmbeddedErrorMapper.ofRegionError(rejection) : EmbeddedErrorMapper.ofWrite(RequestFailure.of(error));
+}
+
+/** Runs a query on the calling thread. The placement driver serves these from memory. */
     <T> CompletableFuture<T> queryPd(Deadline deadline, Supplier<T> query) {
         return retry.run(
                 deadline,
@@ -176,8 +206,7 @@ final class EmbeddedBackend implements Backend {
 
     @Override
     public CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline) {
-        return Futures.started(
-                        () -> node.regionOf(region.range().startInclusive()).confirmWritable())
+        return retry.run(deadline, () -> confirmWritable(region.range().startInclusive()))
                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                 .handle((index, error) -> {
                     if (error != null) {
@@ -189,7 +218,12 @@ final class EmbeddedBackend implements Backend {
                 });
     }
 
-    @Override
+    /** A region error is retryable, because a split or a merge causes one briefly. */
+private CompletableFuture<Long> confirmWritable(Bytes key) {
+return Futures.started(() -> node.regionOf(key).confirmWritable()).exceptionallyCompose(error -> CompletableFuture.failedFuture(Futures.unwrap(error) instanceof RegionException e ? EmbeddedErrorMapper.ofRegionError(e.error()) : error));
+}
+
+@Override
     public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
         return stores(deadline)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))

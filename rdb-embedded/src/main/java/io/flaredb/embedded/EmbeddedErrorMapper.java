@@ -45,7 +45,7 @@ final class EmbeddedErrorMapper {
             // The only replica is not the leader while it starts or stops, or after it has failed.
             case NOT_LEADER -> new RetryableException("the embedded store is not serving requests");
             case REGION_NOT_FOUND ->
-                    new RequestRejectedException("the embedded store has no region for the key");
+                    new RetryableException("the embedded store has no region for the key");
             case EPOCH_NOT_MATCH, KEY_NOT_IN_REGION ->
                     new RetryableException("the range of the region has changed");
             case SESSION_EXPIRED ->

@@ -87,21 +87,7 @@ final class EmbeddedKvSender implements KvSender {
 
     private RegionRef regionOf(Bytes key) {
         fatal.check();
-        RegionPeer peer;
-        try {
-            peer = node.regionOf(key);
-        } catch (RegionException e) {
-            throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error()));
-        }
-        long regionId = peer.id().value();
-        return new RegionRef.Plain(
-                regionId,
-                peer.range(),
-                RegionContext.newBuilder()
-                        .setRegionId(regionId)
-                        .setRegionEpoch(peer.descriptor().getEpoch())
-                        .build());
-    }
+        try { return RegionRef.of(node.regionOf(key).descriptor()); } catch (RegionException e) { throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error())); } }
 
     private RuntimeException unlessClosed(RuntimeException failure) {
         return retry.isClosed() ? RetryLoop.clientClosed() : failure;

@@ -19,11 +19,11 @@ import picocli.CommandLine.Command;
 /** Groups the {@code flaredb region} commands and implements {@code region list}. */
 @Command(
         name = "region",
-        description = "List regions, check their consistency and move their replicas.",
+        description = "List, split, merge and check regions, and move their replicas.",
         subcommands = {
             RegionCommand.ListRegions.class,
             CheckConsistencyCommand.class,
-            RegionChangeCommands.TransferLeader.class,
+            RegionChangeCommands.Split.class, RegionChangeCommands.Merge.class, RegionChangeCommands.TransferLeader.class,
             RegionChangeCommands.AddPeer.class,
             RegionChangeCommands.RemovePeer.class
         })

@@ -1,5 +1,7 @@
 package io.flaredb.client.internal.administration;
 
+import io.flaredb.bytes.Bytes;
+
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.Cluster;
@@ -38,7 +40,7 @@ import java.util.function.Function;
 import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
-/** Implements {@link Cluster}. Only a remote backend accepts changes. Thread-safe. */
+/** Implements {@link Cluster}. Most changes need a remote backend. Thread-safe. */
 public final class ClusterAdmin implements Cluster {
     private final Backend backend;
     private final OperationRunner runner;
@@ -228,7 +230,11 @@ public final class ClusterAdmin implements Cluster {
         change(deadline -> remote().regionAdmin().removePeer(regionId, storeId, true, deadline));
     }
 
-    @Override
+    @Override public long splitRegion(Bytes key) { return new RangeChange(backend, runner).split(key); }
+
+@Override public long mergeRegions(long regionId, long otherRegionId) { return new RangeChange(backend, runner).merge(regionId, otherRegionId); }
+
+@Override
     public ConsistencyReport checkRegion(long regionId) {
         return read(deadline -> remote().regionAdmin().checkRegion(regionId, deadline));
     }

@@ -1,5 +1,11 @@
 package io.flaredb.client.internal.remote;
 
+import io.flaredb.client.internal.spi.KvMessageMapper;
+
+import io.flaredb.proto.region.SplitRegionRequest;
+import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.proto.region.MergeRegionRequest;
+import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
@@ -27,7 +33,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Executes membership changes, leadership transfers and consistency checks through a region's
+ * Executes splits, merges, membership changes, leadership transfers and consistency checks through a region's
  * leader. Thread-safe.
  */
 public final class RegionAdmin {
@@ -94,7 +100,13 @@ public final class RegionAdmin {
                 .thenAccept(done -> {});
     }
 
-    CompletableFuture<Void> checkWritable(Bytes key, Deadline deadline) {
+    CompletableFuture<SplitRegionResponse> split(Bytes key, boolean autoMerge, Deadline deadline) {
+return regions.sendByKey(key, RegionMethods.SPLIT, route -> SplitRegionRequest.newBuilder().setContext(route.context()).setKey(KvMessageMapper.toProto(key)).setAutoMerge(autoMerge).build(), (route, response) -> response, (SplitRegionResponse response) -> response, deadline); }
+
+CompletableFuture<Region> merge(long targetId, long sourceId, Deadline deadline) {
+return regions.sendByRegionId(targetId, RegionMethods.MERGE, route -> MergeRegionRequest.newBuilder().setContext(route.context()).setSourceRegionId(sourceId).build(), deadline).thenApply(MergeRegionResponse::getRegion); }
+
+CompletableFuture<Void> checkWritable(Bytes key, Deadline deadline) {
         return regions.sendByKey(
                         key,
                         RegionMethods.CHECK_WRITABLE,

@@ -1,5 +1,9 @@
 package io.flaredb.client.internal.remote;
 
+import io.flaredb.proto.region.SplitRegionRequest;
+import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.proto.region.MergeRegionRequest;
+import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.client.internal.remote.StoreMethod.Effect;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
@@ -35,7 +39,9 @@ final class RegionMethods {
                     Effect.CHANGE,
                     r -> r.hasRegionError() ? r.getRegionError() : null);
 
-    static final StoreMethod<ComputeHashRequest, ComputeHashResponse> COMPUTE_HASH =
+    static final StoreMethod<SplitRegionRequest, SplitRegionResponse> SPLIT = new StoreMethod<>(FlareRegionGrpc.getSplitRegionMethod(), Effect.CHANGE, r -> r.hasRegionError() ? r.getRegionError() : null);
+static final StoreMethod<MergeRegionRequest, MergeRegionResponse> MERGE = new StoreMethod<>(FlareRegionGrpc.getMergeRegionMethod(), Effect.CHANGE, r -> r.hasRegionError() ? r.getRegionError() : null);
+static final StoreMethod<ComputeHashRequest, ComputeHashResponse> COMPUTE_HASH =
             new StoreMethod<>(
                     FlareRegionGrpc.getComputeHashMethod(),
                     Effect.NONE, // a duplicate check is harmless

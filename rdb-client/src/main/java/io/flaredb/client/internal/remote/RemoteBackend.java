@@ -1,5 +1,7 @@
 package io.flaredb.client.internal.remote;
 
+import io.flaredb.bytes.Bytes;
+
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.ClusterEvent;
@@ -40,6 +42,8 @@ import io.flaredb.proto.pd.ListEventsRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.SplitRegionResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -290,6 +294,10 @@ public final class RemoteBackend implements Backend {
     public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
         return placement.regions(deadline);
     }
+
+@Override public CompletableFuture<SplitRegionResponse> splitRegion(Bytes key, boolean autoMerge, Deadline deadline) { return admin.split(key, autoMerge, deadline); }
+
+@Override public CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline) { return admin.merge(target.id(), sourceId, deadline); }
 
     public PlacementClient placement() {
         return placement;
