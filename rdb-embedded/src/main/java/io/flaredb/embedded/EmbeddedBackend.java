@@ -1,12 +1,8 @@
 package io.flaredb.embedded;
 
-import io.flaredb.client.OutcomeUnknownException;
-import java.util.function.Function;
-import io.flaredb.server.region.RegionPeer;
-import io.flaredb.server.region.RegionException;
 import io.flaredb.bytes.Bytes;
-
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.ClusterEvent;
@@ -31,19 +27,22 @@ import io.flaredb.net.flow.Timer;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
-import io.flaredb.server.StoreNode;
-import io.flaredb.server.request.RequestFailure;
-import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
-import io.flaredb.proto.kv.RegionError;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.request.RequestFailure;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** The backend for a store and a placement driver that run in this process. Thread-safe. */
@@ -164,28 +163,57 @@ final class EmbeddedBackend implements Backend {
                                 .toList());
     }
 
-    @Override public CompletableFuture<SplitRegionResponse> splitRegion(Bytes key, boolean autoMerge, Deadline deadline) {
-return changeRange(key, region -> node.rangeChanges().split(region, key, autoMerge), deadline); }
+    @Override
+    public CompletableFuture<SplitRegionResponse> splitRegion(
+            Bytes key, boolean autoMerge, Deadline deadline) {
+        return changeRange(
+                key, region -> node.rangeChanges().split(region, key, autoMerge), deadline);
+    }
 
-@Override public CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline) {
-return changeRange(target.range().startInclusive(), region -> {
-if (region.id().value() != target.id()) { throw new IllegalArgumentException("region " + Long.toUnsignedString(target.id()) + " does not exist"); }
-return node.rangeChanges().merge(region, sourceId); }, deadline); }
+    @Override
+    public CompletableFuture<Region> mergeRegion(
+            RegionInfo target, long sourceId, Deadline deadline) {
+        return changeRange(
+                target.range().startInclusive(),
+                region -> {
+                    if (region.id().value() != target.id()) {
+                        throw new IllegalArgumentException(
+                                "region " + Long.toUnsignedString(target.id()) + " does not exist");
+                    }
+                    return node.rangeChanges().merge(region, sourceId);
+                },
+                deadline);
+    }
 
-/** Runs a blocking change of the region that contains a key. */
-private <T> CompletableFuture<T> changeRange(Bytes key, Function<RegionPeer, T> change, Deadline deadline) {
-return retry.run(deadline, () -> {
-fatal.check();
-return CompletableFuture.supplyAsync(() -> change.apply(node.regionOf(key)), Thread::startVirtualThread).orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS).exceptionally(error -> { throw changeFailure(error); });
-}); }
+    /** Runs a blocking change of the region that contains a key. */
+    private <T> CompletableFuture<T> changeRange(
+            Bytes key, Function<RegionPeer, T> change, Deadline deadline) {
+        return retry.run(
+                deadline,
+                () -> {
+                    fatal.check();
+                    return CompletableFuture.supplyAsync(
+                                    () -> change.apply(node.regionOf(key)),
+                                    Thread::startVirtualThread)
+                            .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                            .exceptionally(error -> {
+                                throw changeFailure(error);
+                            });
+                });
+    }
 
-private static RuntimeException changeFailure(Throwable error) {
-if (error instanceof TimeoutException) { return new OutcomeUnknownException("the embedded store has not finished the change yet", error); }
-RegionError rejection = RequestFailure.regionErrorOf(error);
-return rejection != null ? EmbeddedErrorMapper.ofRegionError(rejection) : EmbeddedErrorMapper.ofWrite(RequestFailure.of(error));
-}
+    private static RuntimeException changeFailure(Throwable error) {
+        if (error instanceof TimeoutException) {
+            return new OutcomeUnknownException(
+                    "the embedded store has not finished the change yet", error);
+        }
+        RegionError rejection = RequestFailure.regionErrorOf(error);
+        return rejection != null
+                ? EmbeddedErrorMapper.ofRegionError(rejection)
+                : EmbeddedErrorMapper.ofWrite(RequestFailure.of(error));
+    }
 
-/** Runs a query on the calling thread. The placement driver serves these from memory. */
+    /** Runs a query on the calling thread. The placement driver serves these from memory. */
     <T> CompletableFuture<T> queryPd(Deadline deadline, Supplier<T> query) {
         return retry.run(
                 deadline,
@@ -219,11 +247,16 @@ return rejection != null ? EmbeddedErrorMapper.ofRegionError(rejection) : Embedd
     }
 
     /** A region error is retryable, because a split or a merge causes one briefly. */
-private CompletableFuture<Long> confirmWritable(Bytes key) {
-return Futures.started(() -> node.regionOf(key).confirmWritable()).exceptionallyCompose(error -> CompletableFuture.failedFuture(Futures.unwrap(error) instanceof RegionException e ? EmbeddedErrorMapper.ofRegionError(e.error()) : error));
-}
+    private CompletableFuture<Long> confirmWritable(Bytes key) {
+        return Futures.started(() -> node.regionOf(key).confirmWritable())
+                .exceptionallyCompose(error ->
+                        CompletableFuture.failedFuture(
+                                Futures.unwrap(error) instanceof RegionException e
+                                        ? EmbeddedErrorMapper.ofRegionError(e.error())
+                                        : error));
+    }
 
-@Override
+    @Override
     public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
         return stores(deadline)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))

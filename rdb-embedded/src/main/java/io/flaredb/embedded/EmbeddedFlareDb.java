@@ -26,6 +26,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 
@@ -109,7 +111,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         try {
             // check before registering with the placement driver
             if (node.identity().storeId() != 0) {
-                requireAllKeysLocal(dataDir, node);
+                requireAllKeysLocal(dataDir, node.storedRegions());
             }
             Backend backend = new EmbeddedBackend(pd, node, fatal, timer);
             var cluster = new BackendClusterClient(backend, node.localRegions(), timer);
@@ -122,7 +124,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                                 + missing
                                 + " more stores; embedded mode supports only one store");
             }
-            requireAllKeysLocal(dataDir, node);
+            requireAllKeysLocal(dataDir, node.storedRegions());
             node.start();
             awaitStart(dataDir, node, fatal);
             return backend;
@@ -160,9 +162,9 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
      * Checks that this store has the only replica of every key, because it cannot reach other
      * stores.
      */
-    private static void requireAllKeysLocal(Path dataDir, StoreNode node) {
+    static void requireAllKeysLocal(Path dataDir, Collection<Region> stored) {
         Bytes covered = Bytes.EMPTY; // all smaller keys are in local regions
-        for (Region region : regionsByKey(node)) {
+        for (Region region : regionsByKey(stored)) {
             int replicas = region.getPeersCount();
             if (replicas != 1) {
                 throw new RequestRejectedException(
@@ -171,19 +173,20 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                                 .formatted(
                                         dataDir, replicas, Long.toUnsignedString(region.getId())));
             }
-            if (!bytes(region.getStartKey()).equals(covered)) {
+            if (bytes(region.getStartKey()).compareTo(covered) > 0) {
                 throw missingRegion(dataDir, covered);
             }
             if (region.getEndKey().isEmpty()) {
                 return;
             }
-            covered = bytes(region.getEndKey());
+            // An interrupted split or merge leaves one region inside another.
+            covered = Collections.max(List.of(covered, bytes(region.getEndKey())));
         }
         throw missingRegion(dataDir, covered);
     }
 
-    private static List<Region> regionsByKey(StoreNode node) {
-        return node.storedRegions().stream()
+    private static List<Region> regionsByKey(Collection<Region> stored) {
+        return stored.stream()
                 .sorted(Comparator.comparing(region -> bytes(region.getStartKey())))
                 .toList();
     }

@@ -12,13 +12,11 @@ import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
-import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionException;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -87,7 +85,12 @@ final class EmbeddedKvSender implements KvSender {
 
     private RegionRef regionOf(Bytes key) {
         fatal.check();
-        try { return RegionRef.of(node.regionOf(key).descriptor()); } catch (RegionException e) { throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error())); } }
+        try {
+            return RegionRef.of(node.regionOf(key).descriptor());
+        } catch (RegionException e) {
+            throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error()));
+        }
+    }
 
     private RuntimeException unlessClosed(RuntimeException failure) {
         return retry.isClosed() ? RetryLoop.clientClosed() : failure;

@@ -41,9 +41,9 @@ class EmbeddedErrorMapperTest {
     }
 
     @Test
-    void rejectsKeyWithoutRegion() {
+    void retriesAfterAMerge() {
         assertThat(EmbeddedErrorMapper.ofRegionError(RegionErrors.regionNotFound(0).error()))
-                .isInstanceOf(RequestRejectedException.class)
+                .isInstanceOf(RetryableException.class)
                 .hasMessage("the embedded store has no region for the key");
     }
 

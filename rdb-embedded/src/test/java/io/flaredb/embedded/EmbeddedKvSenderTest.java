@@ -84,7 +84,7 @@ class EmbeddedKvSenderTest {
         }
     }
 
-    private static final class ShortestPage implements ClusterClient.PageLimit {
+    static final class ShortestPage implements ClusterClient.PageLimit {
         @Override
         public boolean fits(long sizeBytes) {
             return false;

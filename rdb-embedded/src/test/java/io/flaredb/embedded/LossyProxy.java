@@ -2,7 +2,9 @@ package io.flaredb.embedded;
 
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.region.FlareRegionGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.Grpc;
@@ -19,6 +21,8 @@ import io.grpc.stub.ClientCalls;
 import io.grpc.stub.ServerCalls;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -34,6 +38,7 @@ final class LossyProxy implements AutoCloseable {
     private final AtomicReference<@Nullable Runnable> beforeDrop = new AtomicReference<>();
 
     private volatile boolean dropsAll;
+    private final List<ResolveWriteRequest> resolutions = new CopyOnWriteArrayList<>();
 
     LossyProxy(String pdAddress, String storeAddress) throws IOException {
         pd = Grpc.newChannelBuilder(pdAddress, InsecureChannelCredentials.create()).build();
@@ -59,10 +64,38 @@ final class LossyProxy implements AutoCloseable {
                                                     .forEach(each -> each.setAddress(address()));
                                             return rewritten.build();
                                         }));
+        pdService.addMethod(
+                forward(
+                        pd,
+                        PlacementDriverGrpc.getScanRegionsMethod(),
+                        response -> {
+                            var rewritten = response.toBuilder();
+                            rewritten.getRoutesBuilderList().stream()
+                                    .flatMap(route -> route.getStoresBuilderList().stream())
+                                    .forEach(each -> each.setAddress(address()));
+                            return rewritten.build();
+                        }));
+        var regionService =
+                ServerServiceDefinition.builder(FlareRegionGrpc.SERVICE_NAME)
+                        .addMethod(
+                                forward(
+                                        store,
+                                        FlareRegionGrpc.getSplitRegionMethod(),
+                                        response ->
+                                                dropIfRequested(
+                                                        response, !response.hasRegionError())))
+                        .addMethod(
+                                forward(
+                                        store,
+                                        FlareRegionGrpc.getMergeRegionMethod(),
+                                        response ->
+                                                dropIfRequested(
+                                                        response, !response.hasRegionError())));
         server =
                 NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
                         .addService(kvService.build())
                         .addService(pdService.build())
+                        .addService(regionService.build())
                         .build()
                         .start();
     }
@@ -85,28 +118,36 @@ final class LossyProxy implements AutoCloseable {
         return forward(
                 store,
                 method.descriptor(),
-                response -> {
-                    boolean applied =
-                            method.kind() == KvMethod.Kind.WRITE
-                                    && method.regionError(response) == null;
-                    Runnable action = applied ? beforeDrop.getAndSet(null) : null;
-                    if (action != null) {
-                        action.run();
-                    }
-                    if (action != null || (applied && dropsAll)) {
-                        throw Status.UNAVAILABLE
-                                .withDescription("response dropped")
-                                .asRuntimeException();
-                    }
-                    return response;
-                });
+                response ->
+                        dropIfRequested(
+                                response,
+                                method.kind() == KvMethod.Kind.WRITE
+                                        && method.regionError(response) == null));
     }
 
-    private static <Q, R> ServerMethodDefinition<Q, R> forward(
+    List<ResolveWriteRequest> resolutions() {
+        return resolutions;
+    }
+
+    private <R> R dropIfRequested(R response, boolean applied) {
+        Runnable action = applied ? beforeDrop.getAndSet(null) : null;
+        if (action != null) {
+            action.run();
+        }
+        if (action != null || (applied && dropsAll)) {
+            throw Status.UNAVAILABLE.withDescription("response dropped").asRuntimeException();
+        }
+        return response;
+    }
+
+    private <Q, R> ServerMethodDefinition<Q, R> forward(
             Channel target, MethodDescriptor<Q, R> method, UnaryOperator<R> filter) {
         return ServerMethodDefinition.create(
                 method,
                 ServerCalls.asyncUnaryCall((request, out) -> {
+                    if (request instanceof ResolveWriteRequest resolution) {
+                        resolutions.add(resolution);
+                    }
                     try {
                         out.onNext(
                                 filter.apply(

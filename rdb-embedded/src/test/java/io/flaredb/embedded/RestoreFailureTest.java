@@ -95,6 +95,19 @@ class RestoreFailureTest {
     }
 
     @Test
+    void followsASplitAndAMergeBeforeTheRegionsClose() {
+        restoreWith(
+                FIRST_CLOSE,
+                () ->
+                        db.cluster()
+                                .mergeRegions(
+                                        db.cluster().regions().getLast().id(),
+                                        db.cluster().splitRegion(utf8("c"))));
+
+        assertThat(contents()).containsExactly("a=a@1", "z=z@1");
+    }
+
+    @Test
     void rejectionAfterTheRegionsHaveClosedIsReportedAsAnInterruption() {
         Runnable diskFull =
                 () -> {

@@ -90,4 +90,10 @@ public class FakeClusterClient implements ClusterClient {
     public CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline) {
         throw new UnsupportedOperationException();
     }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendToRange(
+            KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
+        return sendByKey(method, request, deadline);
+    }
 }

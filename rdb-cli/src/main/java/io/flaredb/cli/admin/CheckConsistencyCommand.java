@@ -9,16 +9,22 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HexFormat;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.function.LongFunction;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -37,6 +43,8 @@ import picocli.CommandLine.Parameters;
                         + " 10m per region.%n%nExit code 1: replicas differ.%nExit code 5: no"
                         + " difference was found, but a replica could not be checked.")
 final class CheckConsistencyCommand extends ClientCommand {
+    private static final int MAX_PASSES = 4;
+
     @Parameters(
             arity = "0..1",
             paramLabel = "REGION",
@@ -54,7 +62,7 @@ final class CheckConsistencyCommand extends ClientCommand {
         List<ConsistencyReport> checks =
                 region != null
                         ? List.of(db.cluster().checkRegion(region))
-                        : checkAll(db.cluster().regions(), db.cluster()::checkRegion);
+                        : checkAll(db.cluster()::regions, db.cluster()::checkRegion);
         if (output.isJson()) {
             output.json(json(checks));
         } else {
@@ -70,26 +78,45 @@ final class CheckConsistencyCommand extends ClientCommand {
 
     /**
      * Checks every region. An unavailable region is recorded and does not stop the other checks.
+     * Further passes check the regions that were split or merged meanwhile.
      */
     static List<ConsistencyReport> checkAll(
-            List<RegionInfo> regions, LongFunction<ConsistencyReport> check) {
-        List<ConsistencyReport> checks = new ArrayList<>();
-        for (RegionInfo each : regions) {
-            try {
-                checks.add(check.apply(each.id()));
-            } catch (UnavailableException e) {
-                checks.add(
-                        new ConsistencyReport(
-                                each.id(),
-                                0,
-                                each.peerStoreIds().stream()
-                                        .<ConsistencyReport.Replica>map(store ->
-                                                new ConsistencyReport.Missing(
-                                                        store, e.getMessage()))
-                                        .toList()));
+            Supplier<List<RegionInfo>> regions, LongFunction<ConsistencyReport> check) {
+        Map<Long, ConsistencyReport> checks = new LinkedHashMap<>();
+        Map<Long, Long> checkedVersions = new HashMap<>();
+        boolean changed = true;
+        for (int pass = 0; changed && pass < MAX_PASSES; pass++) {
+            List<RegionInfo> listed = regions.get();
+            Set<Long> ids = listed.stream().map(RegionInfo::id).collect(Collectors.toSet());
+            checks.values().removeIf(each -> !ids.contains(each.regionId()) && !differ(each));
+            changed = false;
+            for (RegionInfo each : listed) {
+                Long version = each.epoch().version();
+                if (!version.equals(checkedVersions.put(each.id(), version))) {
+                    changed = true;
+                    checks.merge(
+                            each.id(),
+                            checkOne(each, check),
+                            (older, newer) -> differ(older) ? older : newer);
+                }
             }
         }
-        return checks;
+        return List.copyOf(checks.values());
+    }
+
+    private static ConsistencyReport checkOne(
+            RegionInfo region, LongFunction<ConsistencyReport> check) {
+        try {
+            return check.apply(region.id());
+        } catch (UnavailableException | InvalidRequestException e) {
+            return new ConsistencyReport(
+                    region.id(),
+                    0,
+                    region.peerStoreIds().stream()
+                            .<ConsistencyReport.Replica>map(
+                                    store -> new ConsistencyReport.Missing(store, e.getMessage()))
+                            .toList());
+        }
     }
 
     /** Returns the error to report, or null if all replicas were checked and are equal. */

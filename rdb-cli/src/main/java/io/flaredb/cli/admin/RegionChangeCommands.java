@@ -1,23 +1,20 @@
 package io.flaredb.cli.admin;
 
-import io.flaredb.cli.output.Uint64;
-import java.util.Map;
-
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.HelpTexts;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import java.time.Duration;
+import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/**
- * The {@code flaredb region} commands that change a region's range, leader or membership.
- */
+/** The {@code flaredb region} commands that change a region's range, leader or membership. */
 final class RegionChangeCommands {
     private RegionChangeCommands() {}
 
@@ -30,32 +27,71 @@ final class RegionChangeCommands {
         long region;
     }
 
-    @Command(name = "split", description = "Split the region that contains a key.", footer = "%nNo data is copied. The boundary stays until 'flaredb region merge' removes it. The default timeout is 1m.")
-static final class Split extends ClientCommand {
-@Parameters(paramLabel = "KEY", description = "The first key of the new region.") private String key;
+    @Command(
+            name = "split",
+            description = "Split the region that contains a key.",
+            footer =
+                    "%nNo data is copied. The boundary stays until 'flaredb region merge' removes it. The default timeout is 1m.")
+    static final class Split extends ClientCommand {
+        @Parameters(paramLabel = "KEY", description = "The first key of the new region.")
+        private String key;
 
-@Override protected Duration defaultTimeout() { return Duration.ofMinutes(1); }
+        @Override
+        protected Duration defaultTimeout() {
+            return Duration.ofMinutes(1);
+        }
 
-@Override protected ExitCode run(FlareDb db, Output output) { return printRegion(output, "created region ", db.cluster().splitRegion(options.decode("KEY", key))); }
-}
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            return printRegion(
+                    output,
+                    "created region ",
+                    db.cluster().splitRegion(options.decode("KEY", key)));
+        }
+    }
 
-@Command(name = "merge", description = "Merge two neighboring regions.", footer = "%nThe region with the lower keys keeps its ID. If the replicas are on different stores, those of the smaller region move first, so the default timeout is 10m.")
-static final class Merge extends ClientCommand {
-@Parameters(index = "0", paramLabel = "REGION", converter = Converters.Unsigned64.class, description = HelpTexts.REGION) private long region;
+    @Command(
+            name = "merge",
+            description = "Merge two neighboring regions.",
+            footer =
+                    "%nThe region with the lower keys keeps its ID. If the replicas are on different stores, those of the smaller region move first, so the default timeout is 10m.")
+    static final class Merge extends ClientCommand {
+        @Parameters(
+                index = "0",
+                paramLabel = "REGION",
+                converter = Converters.Unsigned64.class,
+                description = HelpTexts.REGION)
+        private long region;
 
-@Parameters(index = "1", paramLabel = "NEIGHBOR", converter = Converters.Unsigned64.class, description = "ID of the region before or after it.") private long neighbor;
+        @Parameters(
+                index = "1",
+                paramLabel = "NEIGHBOR",
+                converter = Converters.Unsigned64.class,
+                description = "ID of the region before or after it.")
+        private long neighbor;
 
-@Override protected Duration defaultTimeout() { return Duration.ofMinutes(10); }
+        @Override
+        protected Duration defaultTimeout() {
+            return Duration.ofMinutes(10);
+        }
 
-@Override protected ExitCode run(FlareDb db, Output output) { return printRegion(output, "merged into region ", db.cluster().mergeRegions(region, neighbor)); }
-}
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            return printRegion(
+                    output, "merged into region ", db.cluster().mergeRegions(region, neighbor));
+        }
+    }
 
-private static ExitCode printRegion(Output output, String label, long regionId) {
-if (output.isJson()) { output.json(Map.of("region", new Uint64(regionId))); } else { output.line(label + Long.toUnsignedString(regionId)); }
-return ExitCode.OK;
-}
+    private static ExitCode printRegion(Output output, String label, long regionId) {
+        if (output.isJson()) {
+            output.json(Map.of("region", new Uint64(regionId)));
+        } else {
+            output.line(label + Long.toUnsignedString(regionId));
+        }
+        return ExitCode.OK;
+    }
 
-@Command(
+    @Command(
             name = "transfer-leader",
             description = "Transfer a region's leadership to the replica on another store.",
             footer =

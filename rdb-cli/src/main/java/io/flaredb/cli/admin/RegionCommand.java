@@ -23,7 +23,9 @@ import picocli.CommandLine.Command;
         subcommands = {
             RegionCommand.ListRegions.class,
             CheckConsistencyCommand.class,
-            RegionChangeCommands.Split.class, RegionChangeCommands.Merge.class, RegionChangeCommands.TransferLeader.class,
+            RegionChangeCommands.Split.class,
+            RegionChangeCommands.Merge.class,
+            RegionChangeCommands.TransferLeader.class,
             RegionChangeCommands.AddPeer.class,
             RegionChangeCommands.RemovePeer.class
         })

@@ -7,6 +7,7 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.JsonFormat;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.ConsistencyReport.Computed;
@@ -15,6 +16,7 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RequestRates;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 
 /** Tests the report for replicas that are equal, differ or could not be checked. */
@@ -46,7 +48,7 @@ class CheckConsistencyCommandTest {
     void continuesAfterAnUnavailableRegion() {
         List<ConsistencyReport> checks =
                 CheckConsistencyCommand.checkAll(
-                        List.of(info(1), info(9)),
+                        () -> List.of(info(1), info(9)),
                         id -> {
                             if (id == 1) {
                                 throw new UnavailableException("no leader");
@@ -73,7 +75,7 @@ class CheckConsistencyCommandTest {
     void reportsAnUncheckedRegionAsUnavailable() {
         List<ConsistencyReport> checks =
                 CheckConsistencyCommand.checkAll(
-                        List.of(info(1)),
+                        () -> List.of(info(1)),
                         id -> {
                             throw new UnavailableException("no leader");
                         });
@@ -83,6 +85,23 @@ class CheckConsistencyCommandTest {
                 .extracting(CommandException::exitCode)
                 .isEqualTo(ExitCode.UNAVAILABLE);
         assertThat(CheckConsistencyCommand.failure(List.of(SAME))).isNull();
+    }
+
+    @Test
+    void followsRegionsThatSplitOrMergeDuringTheCheck() {
+        var listed = new AtomicReference<>(List.of(info(1)));
+
+        var checks =
+                CheckConsistencyCommand.checkAll(
+                        () -> listed.getAndSet(List.of(info(2))),
+                        id -> {
+                            if (id == 1) {
+                                throw new InvalidRequestException("region 1 does not exist");
+                            }
+                            return SAME;
+                        });
+
+        assertThat(checks).containsExactly(SAME);
     }
 
     private static String json(ConsistencyReport... checks) {

@@ -1,7 +1,6 @@
 package io.flaredb.client.admin;
 
 import io.flaredb.bytes.Bytes;
-
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RawKv;
@@ -18,8 +17,8 @@ import java.util.Set;
  * {@link OutcomeUnknownException} the change may have been applied or may still be applied; call
  * {@link #regions} to find out. A request for a change that is already in effect succeeds and does
  * nothing. An invalid request, such as adding a peer on an unknown store, throws {@link
- * InvalidRequestException}. Unless a method says otherwise, an embedded store rejects such changes with {@link
- * RequestRejectedException}.
+ * InvalidRequestException}. Unless a method says otherwise, an embedded store rejects such changes
+ * with {@link RequestRejectedException}.
  */
 public interface Cluster {
     /**
@@ -211,24 +210,30 @@ public interface Cluster {
     void forceRemovePeer(long regionId, long storeId);
 
     /**
- * Splits the region that contains a key, without copying data. The region keeps the keys below {@code key}, and a new region on the same stores gets the others. The boundary stays until {@link #mergeRegions} removes it. An embedded store supports this operation.
- *
- * @return the ID of the new region
- * @throws InvalidRequestException if the key is invalid or a region already starts at it
- * @throws RequestRejectedException if the key is inside a protected prefix, or a backup is being restored
- */
-long splitRegion(Bytes key);
+     * Splits the region that contains a key, without copying data. The region keeps the keys below
+     * {@code key}, and a new region on the same stores gets the others. The boundary stays until
+     * {@link #mergeRegions} removes it. An embedded store supports this operation.
+     *
+     * @return the ID of the new region
+     * @throws InvalidRequestException if the key is invalid, is inside a protected prefix, or is
+     *     already the start of a region
+     * @throws RequestRejectedException if the stores cannot hold another region
+     */
+    long splitRegion(Bytes key);
 
-/**
- * Merges two neighboring regions, given in either order. If their replicas are on different stores, it first moves those of the smaller region, so choose the timeout according to its size. An embedded store supports this operation.
- *
- * @return the ID of the merged region, which is that of the region with the lower keys
- * @throws InvalidRequestException if a region does not exist, or the two are not neighbors
- * @throws RequestRejectedException if a replica does not respond, or a backup is being restored
- */
-long mergeRegions(long regionId, long otherRegionId);
+    /**
+     * Merges two neighboring regions, given in either order. If their replicas are on different
+     * stores, it first moves those of the smaller region, so choose the timeout according to its
+     * size. An embedded store supports this operation.
+     *
+     * @return the ID of the merged region, which is that of the region with the lower keys
+     * @throws InvalidRequestException if a region does not exist, or the two are not neighbors
+     * @throws RequestRejectedException if a replica does not respond, or the region with the higher
+     *     keys has too many keys with a TTL
+     */
+    long mergeRegions(long regionId, long otherRegionId);
 
-/**
+    /**
      * Runs a consistency check on a region. Each replica computes a checksum of its data at the
      * same log index while reads and writes continue. Replicas that are unreachable or have not
      * finished shortly before the timeout are reported as {@link ConsistencyReport.Missing}.

@@ -103,7 +103,7 @@ public final class ApplyBatch implements AutoCloseable {
      * @throws IllegalArgumentException if the command is invalid; no result is recorded
      */
     public DedupResult apply(ClientRequestId id, long nowMillis, Command command) {
-        return delta().execute(id, position++, nowMillis, command, () -> apply(command));
+        return delta().execute(id, position++, nowMillis, command, this::apply);
     }
 
     /** Returns the outcome of a write, and fences the write if it has not been executed. */

@@ -14,11 +14,32 @@ public sealed interface CommandResult {
     /**
      * An unconditional write that returns no version was executed.
      *
-     * @param part in a deduplication record, the write's {@link Command#partRange}
+     * @param parts in a deduplication record, the {@link Command#partRange}s that were written with
+     *     the request ID; disjoint and in key order
+     * @param fenced whether the write has been resolved, so that no further part may be written
      */
-    record Written(KeyRange part) implements CommandResult {
+    record Written(List<KeyRange> parts, boolean fenced) implements CommandResult {
+        private static final List<KeyRange> WHOLE = List.of(KeyRange.ALL);
+
+        public Written {
+            parts = List.copyOf(parts);
+        }
+
         public Written() {
-            this(KeyRange.ALL);
+            this(WHOLE, false);
+        }
+
+        public Written(KeyRange part) {
+            this(List.of(part), false);
+        }
+
+        /** Returns whether the write can have no further part. */
+        public boolean isWhole() {
+            return parts.equals(WHOLE);
+        }
+
+        public boolean covers(Bytes key) {
+            return parts.stream().anyMatch(part -> part.contains(key));
         }
     }
 

@@ -28,7 +28,7 @@ import java.util.stream.Stream;
  * 12 too many       [u8 12][u64 1 if the limit is the owner's, else 0][limit u64]
  * 13 leases renewed [u8 13] n x [TTL ms u64]
  * 14 lease denied   [u8 14][lease ID, 16 bytes]
- * 15 part written   [u8 15][start key length u16][start key][end key]
+ * 15 parts written  [u8 15][u8 1 if fenced] n x ([length u16][start key][length u16][end key])
  * 16 prepared       [u8 16][u64 1 if matched] n x [current version u64] n x [next version u64]
  * 17 committed      [u8 17][timestamp u64]
  * 18 aborted        [u8 18]
@@ -70,8 +70,8 @@ public final class ResultCodec {
 
     public static byte[] encode(CommandResult outcome) {
         return switch (outcome) {
-            case CommandResult.Written(KeyRange part) ->
-                    part.equals(KeyRange.ALL) ? ENCODED_WRITTEN : ofPart(part);
+            case CommandResult.Written written ->
+                    written.isWhole() ? ENCODED_WRITTEN : ofParts(written);
             case CommandResult.Swapped(long version) -> of(SWAPPED, List.of(version));
             case CommandResult.Conflict conflict ->
                     of(CONFLICT, List.of(conflict.currentVersion()));
@@ -99,26 +99,36 @@ public final class ResultCodec {
         };
     }
 
-    private static byte[] ofPart(KeyRange part) {
-        byte[] start = part.startInclusive().unsafeArray();
-        byte[] end = part.endExclusive().unsafeArray();
-        return ByteBuffer.allocate(1 + Short.BYTES + start.length + end.length)
-                .put(PART_WRITTEN)
-                .putShort((short) start.length)
-                .put(start)
-                .put(end)
-                .array();
+    private static byte[] ofParts(CommandResult.Written written) {
+        List<Bytes> bounds =
+                written.parts().stream()
+                        .flatMap(part -> Stream.of(part.startInclusive(), part.endExclusive()))
+                        .toList();
+        ByteBuffer out =
+                ByteBuffer.allocate(
+                        2 + bounds.stream().mapToInt(bound -> Short.BYTES + bound.size()).sum());
+        out.put(PART_WRITTEN).put((byte) (written.fenced() ? 1 : 0));
+        bounds.forEach(bound -> out.putShort((short) bound.size()).put(bound.unsafeArray()));
+        return out.array();
     }
 
-    private static KeyRange part(byte[] stored) {
-        int start = 1 + Short.BYTES;
-        int end = start + Short.toUnsignedInt(ByteBuffer.wrap(stored).getShort(1));
-        if (end > stored.length) {
+    private static CommandResult.Written parts(byte[] stored) {
+        ByteBuffer in = ByteBuffer.wrap(stored).position(2);
+        List<KeyRange> parts = new ArrayList<>();
+        while (in.hasRemaining()) {
+            parts.add(new KeyRange(bound(in), bound(in)));
+        }
+        return new CommandResult.Written(parts, stored[1] != 0);
+    }
+
+    private static Bytes bound(ByteBuffer in) {
+        int size = in.remaining() < Short.BYTES ? -1 : in.getShort();
+        if (size < 0 || size > in.remaining()) {
             throw corrupt();
         }
-        return new KeyRange(
-                Bytes.wrap(Arrays.copyOfRange(stored, start, end)),
-                Bytes.wrap(Arrays.copyOfRange(stored, end, stored.length)));
+        byte[] bound = new byte[size];
+        in.get(bound);
+        return Bytes.wrap(bound);
     }
 
     private static byte[] of(byte kind, Bytes leaseId) {
@@ -138,7 +148,7 @@ public final class ResultCodec {
      */
     public static CommandResult decode(byte[] stored) {
         if (stored.length > 1 + Short.BYTES && stored[0] == PART_WRITTEN) {
-            return new CommandResult.Written(part(stored));
+            return parts(stored);
         }
         if (stored.length % Long.BYTES != 1) {
             throw corrupt();

@@ -18,7 +18,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.function.Supplier;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,6 +29,9 @@ import org.jspecify.annotations.Nullable;
  * one once, at the end of the batch. Confined to the apply thread.
  */
 public final class SessionDelta {
+    /** A write whose record has this size accepts no further part. */
+    private static final int MAX_PARTS_BYTES = 64 * 1024;
+
     private final RegionId region;
     private final SessionTable table;
     private final Map<SessionState, DirtyBlocks> touched = new LinkedHashMap<>();
@@ -71,11 +74,11 @@ public final class SessionDelta {
             long position,
             long nowMillis,
             Command command,
-            Supplier<CommandResult> write) {
+            Function<Command, CommandResult> write) {
         table.advanceClock(nowMillis);
         DedupResult known = table.find(id);
         if (known == null) {
-            CommandResult result = write.get();
+            CommandResult result = write.apply(command);
             KeyRange part = command.partRange();
             CommandResult recorded =
                     part == KeyRange.ALL ? result : new CommandResult.Written(part);
@@ -83,17 +86,38 @@ public final class SessionDelta {
             return new DedupResult.Applied(result);
         }
         table.touch(id, position, this);
-        // All parts of a forwarded write have one request ID, and a merge brings them together.
-        boolean isOtherPart =
-                known instanceof DedupResult.Duplicate(CommandResult.Written(var part))
-                        && (command instanceof Command.RawPutAll
-                                || command instanceof Command.RangeCommand)
-                        && !command.isWithin(part);
-        return known instanceof DedupResult.Fenced || isOtherPart ? table.expired(id) : known;
+        if (known instanceof DedupResult.Duplicate(CommandResult.Written written)) {
+            List<Command> remainder = PartialWrites.remainder(command, written);
+            if (!remainder.isEmpty()) {
+                return executeRemainder(id, position, written, remainder, write);
+            }
+        }
+        return known instanceof DedupResult.Fenced ? table.expired(id) : known;
+    }
+
+    private DedupResult executeRemainder(
+            ClientRequestId id,
+            long position,
+            CommandResult.Written before,
+            List<Command> remainder,
+            Function<Command, CommandResult> write) {
+        if (before.fenced() || ResultCodec.encode(before).length >= MAX_PARTS_BYTES) {
+            return table.expired(id);
+        }
+        CommandResult.Written written = before;
+        try {
+            for (Command part : remainder) {
+                var _ = write.apply(part);
+                written = PartialWrites.union(written, new CommandResult.Written(part.partRange()));
+            }
+        } finally { // a transaction's lock may block a later part
+            table.record(id, position, ResultCodec.encode(written), this);
+        }
+        return new DedupResult.Applied(new CommandResult.Written());
     }
 
     /**
-     * Returns the outcome of a write, and fences the write if it has not been executed. The
+     * Returns the outcome of a write, and fences the parts of it that have not been executed. The
      * parameters are those of {@link #execute}.
      *
      * @return never {@link DedupResult.Applied}
@@ -105,7 +129,16 @@ public final class SessionDelta {
             table.record(id, position, ResultCodec.fenced(), this);
             return new DedupResult.Fenced();
         }
-        table.touch(id, position, this);
+        if (known instanceof DedupResult.Duplicate(CommandResult.Written written)
+                && !written.isWhole()) {
+            table.record(
+                    id,
+                    position,
+                    ResultCodec.encode(new CommandResult.Written(written.parts(), true)),
+                    this);
+        } else {
+            table.touch(id, position, this);
+        }
         return known;
     }
 

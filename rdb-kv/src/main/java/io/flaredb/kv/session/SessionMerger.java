@@ -1,12 +1,14 @@
 package io.flaredb.kv.session;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -89,6 +91,19 @@ final class SessionMerger {
      * write.
      */
     private static byte[] combine(byte @Nullable [] target, byte[] source) {
-        return target == null || ResultCodec.isFenced(target) ? source : target;
+        if (target == null || Arrays.equals(target, source)) {
+            return source;
+        }
+        byte[] result = ResultCodec.isFenced(target) ? source : target;
+        byte[] other = ResultCodec.isFenced(target) ? target : source;
+        if (!(ResultCodec.decode(result) instanceof CommandResult.Written written)) {
+            return result;
+        }
+        if (ResultCodec.isFenced(other)) {
+            return ResultCodec.encode(new CommandResult.Written(written.parts(), true));
+        }
+        return ResultCodec.decode(other) instanceof CommandResult.Written more
+                ? ResultCodec.encode(PartialWrites.union(written, more))
+                : result;
     }
 }

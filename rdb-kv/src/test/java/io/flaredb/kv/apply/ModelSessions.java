@@ -39,11 +39,7 @@ final class ModelSessions {
             return new DedupResult.Applied(outcome);
         }
         use(id);
-        if (known instanceof DedupResult.Duplicate(CommandResult.Written(var part))
-                && (command instanceof Command.RawPutAll || command instanceof Command.RangeCommand)
-                && !command.isWithin(part)) {
-            return new DedupResult.Expired(retainedFrom);
-        }
+
         return known instanceof DedupResult.Fenced ? new DedupResult.Expired(retainedFrom) : known;
     }
 
@@ -53,6 +49,12 @@ final class ModelSessions {
         if (known == null) {
             record(id, new DedupResult.Fenced());
             return new DedupResult.Fenced();
+        }
+        if (known instanceof DedupResult.Duplicate(CommandResult.Written written)) {
+            record(
+                    id,
+                    new DedupResult.Duplicate(
+                            new CommandResult.Written(written.parts(), !written.isWhole())));
         }
         use(id);
         return known;

@@ -19,6 +19,7 @@ import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -317,9 +318,37 @@ class IdempotentWritesTest extends StateMachineFixture {
 
     /** After a merge, one region receives the parts of a forwarded write under one request ID. */
     @Test
-    void doesNotAcknowledgeAnotherPartOfAWriteAsADuplicate() {
+    void writesOnlyTheMissingPartsOfAWrite() {
+        apply(id(1, 1), puttingAll("c", "d"));
+        apply(id(1, 1), puttingAll("p"));
+        apply(id(2, 1), new Command.RawDeleteRange(ALL));
+        flushAndReopen();
+
+        apply(id(1, 1), puttingAll("z", "a", "c", "d", "e", "p"));
+
+        assertThat(engine.scan(ALL, 10, 1_000).entries())
+                .extracting(entry -> entry.key().utf8())
+                .containsExactly("a", "e", "z");
+        assertThat(apply(id(1, 1), puttingAll("a", "e", "z")))
+                .isInstanceOf(DedupResult.Duplicate.class);
+    }
+
+    @Test
+    void limitsThePartsOfOneWrite() {
+        List<DedupResult> results =
+                IntStream.range(0, 10)
+                        .mapToObj(i -> apply(id(1, 1), puttingAll(i + "k".repeat(4_000))))
+                        .toList();
+
+        assertThat(results.getLast()).isInstanceOf(DedupResult.Expired.class);
+    }
+
+    @Test
+    void resolutionFencesTheMissingPartsOfAWrite() {
         apply(id(1, 1), puttingAll("c", "a"));
         apply(id(2, 1), deletingRange("", "m"));
+        resolve(id(1, 1));
+        resolve(id(2, 1));
         flushAndReopen();
 
         assertThat(

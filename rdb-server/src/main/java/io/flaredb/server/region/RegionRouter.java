@@ -1,9 +1,13 @@
 package io.flaredb.server.region;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.storage.RegionId;
+import java.util.LinkedHashSet;
+import java.util.Set;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -57,6 +61,34 @@ public final class RegionRouter {
         peer.checkIsLeader(); // first, because a lagging follower has a stale epoch
         peer.checkEpoch(target.getRegionEpoch());
         return peer;
+    }
+
+    /**
+     * Adds this store's regions around a key to an error that a split or merge causes, so that the
+     * client needs no lookup.
+     */
+    public RegionError withCurrentRegions(RegionError error, Bytes key) {
+        PeerRegistry registry = peers.get();
+        if (registry == null || !(error.hasEpochNotMatch() || error.hasRegionNotFound())) {
+            return error;
+        }
+        Set<Region> current = new LinkedHashSet<>(error.getEpochNotMatch().getCurrentRegionsList());
+        registry.all().stream()
+                .filter(peer -> peer.range().contains(key))
+                .map(RegionPeer::descriptor)
+                .forEach(current::add);
+        var ends = current.stream().map(Region::getEndKey).filter(end -> !end.isEmpty()).toList();
+        registry.all().stream()
+                .map(RegionPeer::descriptor)
+                .filter(region -> ends.contains(region.getStartKey()))
+                .forEach(current::add);
+        RegionError.Builder extended = error.toBuilder();
+        if (error.hasEpochNotMatch()) {
+            extended.getEpochNotMatchBuilder().clearCurrentRegions().addAllCurrentRegions(current);
+        } else {
+            extended.getRegionNotFoundBuilder().addAllCurrentRegions(current);
+        }
+        return extended.build();
     }
 
     /**

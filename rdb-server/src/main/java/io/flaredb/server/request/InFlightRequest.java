@@ -1,7 +1,10 @@
 package io.flaredb.server.request;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.server.region.RegionRouter;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,7 +20,8 @@ record InFlightRequest<R>(
         SlowRequestLog slowLog,
         long slowLogStartNanos,
         long regionId,
-        Runnable countSuccess) {
+        Runnable countSuccess,
+        UnaryOperator<RegionError> addRoutes) {
 
     InFlightRequest<R> withContext(RequestContext value) {
         return new InFlightRequest<>(
@@ -29,7 +33,23 @@ record InFlightRequest<R>(
                 slowLog,
                 slowLogStartNanos,
                 regionId,
-                countSuccess);
+                countSuccess,
+                addRoutes);
+    }
+
+    /** Returns a request whose region errors name the current regions around a key. */
+    InFlightRequest<R> routedBy(RegionRouter router, Bytes key) {
+        return new InFlightRequest<>(
+                method,
+                context,
+                responder,
+                metrics,
+                startNanos,
+                slowLog,
+                slowLogStartNanos,
+                regionId,
+                countSuccess,
+                error -> router.withCurrentRegions(error, key));
     }
 
     void succeed(R response) {
@@ -48,7 +68,7 @@ record InFlightRequest<R>(
         }
         metrics.recordError(method, error.getKindCase(), startNanos);
         logIfSlow(error.getKindCase());
-        responder.respond(method.errorResponse(error));
+        responder.respond(method.errorResponse(addRoutes.apply(error)));
     }
 
     void fail(RequestFailure failure) {

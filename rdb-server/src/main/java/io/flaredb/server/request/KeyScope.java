@@ -28,6 +28,17 @@ sealed interface KeyScope {
         };
     }
 
+    /** Returns a key at or near the one by which the client chose the region. */
+    default Bytes firstKey() {
+        return switch (this) {
+            case Keys(var keys) -> keys.isEmpty() ? Bytes.EMPTY : keys.getFirst();
+            case WholeRange(var range) -> range.startInclusive();
+            case ScanRange(var range, _) -> range.startInclusive();
+            case Routing(var bounds) -> bounds.firstKey();
+            case Anchored(var anchor, _) -> anchor;
+        };
+    }
+
     /**
      * Checks that the region can serve the operation.
      *

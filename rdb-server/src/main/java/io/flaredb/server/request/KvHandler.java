@@ -20,6 +20,7 @@ import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.LoggerFactory;
 
@@ -152,7 +153,8 @@ public final class KvHandler {
                         target.getRegionId(),
                         region == null
                                 ? TrafficMeter.NOT_COUNTED
-                                : traffic.start(method, region.requestCounts()));
+                                : traffic.start(method, region.requestCounts()),
+                        UnaryOperator.identity());
         KvOperation<R> operation;
         try {
             if (!target.getOnBehalfOf().isEmpty()) {
@@ -172,6 +174,7 @@ public final class KvHandler {
             forward(method, request, inFlight);
             return;
         }
+        inFlight = inFlight.routedBy(router, operation.scope().firstKey());
         switch (operation) {
             case KvOperation.Read<R> read -> readsFor(method).read(target, read, inFlight);
             case KvOperation.Reserve<R> reserve ->

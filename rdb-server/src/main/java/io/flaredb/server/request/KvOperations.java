@@ -42,7 +42,6 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
-import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
@@ -406,12 +405,11 @@ final class KvOperations {
                 result -> ResponseMapper.resolveWrite(outcomeAt(key, result)));
     }
 
-    /** The record of one part of a multi-region write says nothing about the other parts. */
+    /** The resolution has fenced the parts of a multi-region write that its record lacks. */
     private static DedupResult outcomeAt(Bytes key, DedupResult result) {
-        if (result instanceof DedupResult.Duplicate(CommandResult.Written(var part))
-                && !part.contains(key)) {
-            throw RegionErrors.sessionExpired(0);
-        }
-        return result;
+        return result instanceof DedupResult.Duplicate(CommandResult.Written written)
+                        && !written.covers(key)
+                ? new DedupResult.Fenced()
+                : result;
     }
 }

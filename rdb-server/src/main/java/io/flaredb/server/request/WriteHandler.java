@@ -242,7 +242,11 @@ final class WriteHandler {
                 request,
                 region ->
                         leases.release(region, release.leaseId(), readConsistency)
-                                .thenApply(finished -> release.response().apply(region, finished)));
+                                .thenApply(finished -> {
+                                    // The client continues at the end of its route.
+                                    region.checkEpochVersion(target.getRegionEpoch().getVersion());
+                                    return release.response().apply(region, finished);
+                                }));
     }
 
     private <R> CompletableFuture<R> propose(

@@ -131,7 +131,9 @@ public final class SnapshotParticipant implements AutoCloseable {
                     }
                     case STEP_CUT -> cut(region, request);
                     case STEP_RESUME -> holdOf(region, request).resume();
-                    case STEP_RENEW, STEP_RELEASE -> update(region, request);
+                    case STEP_RENEW, STEP_RELEASE ->
+                            update(region, request)
+                                    .thenRun(() -> checkRangeUnchanged(region, target));
                     case STEP_PROBE -> probe(region, request);
                     case STEP_UNSPECIFIED, UNRECOGNIZED ->
                             throw new IllegalArgumentException(
@@ -210,6 +212,11 @@ public final class SnapshotParticipant implements AutoCloseable {
                         handle.owner(),
                         handle.id(),
                         request.getStep() == Step.STEP_RELEASE));
+    }
+
+    /** An update that follows a split in the log does not reach the new region. */
+    private static void checkRangeUnchanged(RegionPeer region, RegionContext target) {
+        region.checkEpochVersion(target.getRegionEpoch().getVersion());
     }
 
     private static CompletableFuture<?> probe(RegionPeer region, SnapshotStepRequest request) {

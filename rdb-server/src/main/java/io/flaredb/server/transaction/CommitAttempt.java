@@ -6,6 +6,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.transaction.TransactionTable;
@@ -79,7 +80,7 @@ final class CommitAttempt {
         Command.Prepare part = plan.partIn(local, id, anchor);
         return locateAfter(local)
                 .thenCompose(_ -> preparer.prepare(writer.region(), part, writer::write))
-                .thenCompose(vote -> onVote(part, vote))
+                .thenCompose(vote -> onVote(local, part, vote))
                 .exceptionally(failure -> {
                     throw withoutEffect(Futures.unwrap(failure));
                 })
@@ -112,7 +113,8 @@ final class CommitAttempt {
     }
 
     /** Prepares the next region, or returns the result to decide. */
-    private CompletableFuture<CommandResult> onVote(Command.Prepare part, Vote vote) {
+    private CompletableFuture<CommandResult> onVote(
+            KeyRange region, Command.Prepare part, Vote vote) {
         FailPoint.TRANSACTION_PREPARED.reached();
         if (!(vote.result() instanceof CommandResult.Prepared prepared)) {
             return CompletableFuture.completedFuture(vote.result());
@@ -130,13 +132,40 @@ final class CommitAttempt {
             currentVersions.put(key, prepared.current().get(i));
             nextVersions.put(key, prepared.next().get(i));
         }
+        return prepareAfter(region);
+    }
+
+    private CompletableFuture<CommandResult> prepareAfter(KeyRange prepared) {
         KeyRange region = unprepared.poll();
         if (region == null) {
             return resultOfVotes();
         }
-        Command.Prepare next = plan.partIn(region, id, anchor);
+        Command.Prepare part = plan.partIn(region, id, anchor);
         participants.add(region.startInclusive());
-        return cluster.prepare(region, next).thenCompose(nextVote -> onVote(next, nextVote));
+        return cluster.prepare(region, part)
+                .handle((vote, failure) ->
+                        failure == null
+                                ? onVote(region, part, vote)
+                                : reroute(prepared, region, Futures.unwrap(failure)))
+                .thenCompose(result -> result);
+    }
+
+    /**
+     * Divides the remaining keys again if a route was outdated. The prepared regions cannot split
+     * or merge, so their parts stay valid.
+     */
+    private CompletableFuture<CommandResult> reroute(
+            KeyRange prepared, KeyRange failed, Throwable failure) {
+        if (!(failure instanceof CrossRegionException)) {
+            return CompletableFuture.failedFuture(failure);
+        }
+        participants.removeLast();
+        unprepared.clear();
+        return locateAfter(prepared)
+                .thenCompose(_ ->
+                        failed.equals(unprepared.peek())
+                                ? CompletableFuture.failedFuture(failure)
+                                : prepareAfter(prepared));
     }
 
     /**
@@ -194,7 +223,10 @@ final class CommitAttempt {
         return switch (cause) {
             case InvalidRequestException _ -> new IllegalArgumentException(reason);
             case RequestRejectedException _ -> RegionErrors.storeNotWritable(reason);
-            case FlareDbException _, RaftOutcomeUnknownException _, SessionExpiredException _ ->
+            case FlareDbException _,
+                    CrossRegionException _,
+                    RaftOutcomeUnknownException _,
+                    SessionExpiredException _ ->
                     RegionErrors.serverIsBusy(Duration.ZERO, reason);
             default -> new CompletionException(cause);
         };

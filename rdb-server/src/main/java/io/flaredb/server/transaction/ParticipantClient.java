@@ -2,9 +2,11 @@ package io.flaredb.server.transaction;
 
 import static io.flaredb.rpc.ByteStrings.toProto;
 
+import com.google.common.cache.CacheBuilder;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.kv.command.Command;
@@ -12,6 +14,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.TxnFinishRequest;
 import io.flaredb.proto.kv.TxnPrepareRequest;
@@ -19,11 +22,11 @@ import io.flaredb.proto.kv.TxnStatusRequest;
 import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.UuidBytes;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 
 /**
@@ -33,12 +36,18 @@ import java.util.function.Supplier;
 final class ParticipantClient {
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
     private static final int SLOW_BYTES_PER_MILLISECOND = 256;
+    private static final int MAX_SUSPECTS = 1_024;
     private static final UUID NO_TRANSACTION = new UUID(0, 0);
 
     private final Supplier<ClusterClient> cluster;
 
-    /** The regions whose last prepare has failed. */
-    private final Set<KeyRange> suspects = ConcurrentHashMap.newKeySet();
+    /** The regions whose last prepare has failed. Splits and merges leave ranges behind. */
+    private final Set<KeyRange> suspects =
+            Collections.newSetFromMap(
+                    CacheBuilder.newBuilder()
+                            .maximumSize(MAX_SUSPECTS)
+                            .<KeyRange, Boolean>build()
+                            .asMap());
 
     private volatile boolean isOracleSuspect;
 
@@ -86,9 +95,10 @@ final class ParticipantClient {
                 TIMEOUT.plusMillis(command.size() / SLOW_BYTES_PER_MILLISECOND)
                         .plus(part.ranges().isEmpty() ? Duration.ZERO : Preparer.MAX_SCAN_TIME);
         return cluster.get()
-                .sendByKey(KvMethod.TXN_PREPARE, request.build(), Deadline.after(timeout))
+                .sendToRange(KvMethod.TXN_PREPARE, request.build(), region, Deadline.after(timeout))
                 .whenComplete((_, failure) -> {
-                    if (failure != null) {
+                    if (failure != null
+                            && !(Futures.unwrap(failure) instanceof CrossRegionException)) {
                         suspects.add(region);
                     }
                 })

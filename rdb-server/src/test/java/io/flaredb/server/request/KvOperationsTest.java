@@ -112,7 +112,7 @@ class KvOperationsTest {
         var outside = call(KvMethod.RESOLVE_WRITE, request.setKey(copyFromUtf8("e")).build());
 
         assertThat(inside.hasWritten()).isTrue();
-        assertThat(outside.getRegionError().hasSessionExpired()).isTrue();
+        assertThat(outside.hasNotApplied()).isTrue();
     }
 
     @Test

@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.administration;
 
 import io.flaredb.bytes.Bytes;
-
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.Cluster;
@@ -230,11 +229,17 @@ public final class ClusterAdmin implements Cluster {
         change(deadline -> remote().regionAdmin().removePeer(regionId, storeId, true, deadline));
     }
 
-    @Override public long splitRegion(Bytes key) { return new RangeChange(backend, runner).split(key); }
+    @Override
+    public long splitRegion(Bytes key) {
+        return new RangeChange(backend, runner).split(key);
+    }
 
-@Override public long mergeRegions(long regionId, long otherRegionId) { return new RangeChange(backend, runner).merge(regionId, otherRegionId); }
+    @Override
+    public long mergeRegions(long regionId, long otherRegionId) {
+        return new RangeChange(backend, runner).merge(regionId, otherRegionId);
+    }
 
-@Override
+    @Override
     public ConsistencyReport checkRegion(long regionId) {
         return read(deadline -> remote().regionAdmin().checkRegion(regionId, deadline));
     }

@@ -15,11 +15,13 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -71,13 +73,26 @@ final class HealthCheck {
     /** Lists the regions again after the probes, because the new list explains their failures. */
     private CompletableFuture<ClusterHealth> checkRegions(List<String> unreachableMembers) {
         return backend.regions(deadline)
-                .thenCompose(this::probeAll)
-                .thenCompose(done ->
-                        backend.regions(deadline)
-                                .thenCombine(
-                                        backend.stores(deadline),
-                                        (regions, stores) ->
-                                                summarize(unreachableMembers, stores, regions)));
+                .thenCompose(this::probeAndListAgain)
+                .thenCompose(listed ->
+                        backend.stores(deadline)
+                                .thenApply(
+                                        stores -> summarize(unreachableMembers, stores, listed)));
+    }
+
+    /**
+     * Also probes the regions that a split has created meanwhile, which may be electing a leader.
+     */
+    private CompletableFuture<List<RegionInfo>> probeAndListAgain(List<RegionInfo> first) {
+        Set<Long> known = first.stream().map(RegionInfo::id).collect(Collectors.toSet());
+        return probeAll(first)
+                .thenCompose(done -> backend.regions(deadline))
+                .thenCompose(second ->
+                        probeAll(
+                                        second.stream()
+                                                .filter(region -> !known.contains(region.id()))
+                                                .toList())
+                                .thenApply(done -> second));
     }
 
     private CompletableFuture<Void> probeAll(List<RegionInfo> regions) {

@@ -2,11 +2,9 @@ package io.flaredb.client.internal.backups;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.Backend;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
@@ -63,23 +61,19 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
                                 deadline));
     }
 
-    /** Sends a step to the region that has exactly this range. */
-    CompletableFuture<RestoreStatus> send(KeyRange range, RestoreRegionRequest step) {
-        Function<RegionRef, RestoreRegionRequest> request =
-                region -> {
-                    if (!region.range().equals(range)) {
-                        throw new UnavailableException(
-                                "the range of region " + region.regionId() + " has changed");
-                    }
-                    return step.toBuilder().setContext(region.context()).build();
-                };
+    /** A region's range and its status after a step. */
+    record StepResult(KeyRange range, RestoreStatus status) {}
+
+    /** Sends a step to the region that contains a key. */
+    CompletableFuture<StepResult> send(Bytes key, RestoreRegionRequest step) {
         return runner.start(deadline ->
                 backend.kv()
                         .read(
                                 KvMethod.RESTORE_REGION,
-                                range.startInclusive(),
-                                request,
-                                (region, response) -> response.getStatus(),
+                                key,
+                                region -> step.toBuilder().setContext(region.context()).build(),
+                                (region, response) ->
+                                        new StepResult(region.range(), response.getStatus()),
                                 deadline));
     }
 

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.backups;
 
 import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -86,18 +87,11 @@ final class RestoreAttempt {
     }
 
     /** Returns the version base. */
-    private long restore(List<RegionState> regions) {
-        requireEmpty(regions); // so that a cluster in use is not closed at all
-        for (RegionState region : regions) {
-            Close.Builder close =
-                    Close.newBuilder()
-                            .setBackupId(manifest.getId())
-                            .setRestoredAttempt(
-                                    region.isIn(Phase.RESTORED) ? region.status().getAttempt() : 0);
-            FutureWaiter.read(send(region.range(), step(attempt).setClose(close), Phase.CLOSED));
-            hasClosedRegions = true;
-        }
-        requireEmpty(cluster.regions()); // no write can follow this check
+    private long restore(List<RegionState> initial) {
+        requireEmpty(initial); // so that a cluster in use is not closed at all
+        closeAll(initial);
+        List<RegionState> regions = cluster.regions();
+        requireEmpty(regions); // no write can follow this check
 
         long versionBase =
                 cluster.advanceTso(
@@ -119,6 +113,30 @@ final class RestoreAttempt {
         return versionBase;
     }
 
+    /**
+     * Follows the end keys of the responses, because regions can split and merge until they are
+     * closed.
+     */
+    private void closeAll(List<RegionState> initial) {
+        Bytes key = Bytes.EMPTY;
+        for (RegionState region : initial) {
+            Close.Builder close =
+                    Close.newBuilder()
+                            .setBackupId(manifest.getId())
+                            .setRestoredAttempt(
+                                    region.isIn(Phase.RESTORED) ? region.status().getAttempt() : 0);
+            while (region.range().contains(key)) {
+                key =
+                        FutureWaiter.read(send(key, step(attempt).setClose(close), Phase.CLOSED))
+                                .endExclusive();
+                hasClosedRegions = true;
+                if (key.isEmpty()) {
+                    return;
+                }
+            }
+        }
+    }
+
     /** If the cluster holds data, reopens the regions that any attempt has closed, and throws. */
     private void requireEmpty(List<RegionState> regions) {
         if (regions.stream().noneMatch(region -> region.hasData() && !region.isIn(Phase.LOADING))) {
@@ -128,7 +146,7 @@ final class RestoreAttempt {
             if (region.isIn(Phase.CLOSED)) {
                 FutureWaiter.read(
                         cluster.send(
-                                region.range(),
+                                region.range().startInclusive(),
                                 step(region.status().getAttempt())
                                         .setCancel(Cancel.getDefaultInstance())
                                         .build()));
@@ -153,10 +171,13 @@ final class RestoreAttempt {
                         regions.stream().map(RegionState::range).toList(),
                         (range, entries) ->
                                 send(
-                                        range,
-                                        step(attempt)
-                                                .setLoad(Load.newBuilder().addAllEntries(entries)),
-                                        Phase.LOADING),
+                                                range.startInclusive(),
+                                                step(attempt)
+                                                        .setLoad(
+                                                                Load.newBuilder()
+                                                                        .addAllEntries(entries)),
+                                                Phase.LOADING)
+                                        .thenAccept(loaded -> {}),
                         bytes ->
                                 options.progress()
                                         .onProgress(
@@ -185,21 +206,24 @@ final class RestoreAttempt {
 
     private void sendToEach(
             List<RegionState> regions, RestoreRegionRequest.Builder step, Phase expected) {
-        regions.forEach(region -> FutureWaiter.read(send(region.range(), step, expected)));
+        regions.forEach(
+                region -> FutureWaiter.read(send(region.range().startInclusive(), step, expected)));
     }
 
-    /** Sends a step, and fails if the region has ignored it. */
-    private CompletableFuture<Void> send(
-            KeyRange range, RestoreRegionRequest.Builder step, Phase expected) {
+    /** Sends a step, and fails if the region has ignored it. Returns the region's range. */
+    private CompletableFuture<KeyRange> send(
+            Bytes key, RestoreRegionRequest.Builder step, Phase expected) {
         RestoreRegionRequest request = step.build();
-        return cluster.send(range, request)
-                .thenAccept(status -> {
+        return cluster.send(key, request)
+                .thenApply(result -> {
+                    RestoreStatus status = result.status();
                     if (status.getAttempt() != request.getAttempt()
                             || status.getPhase() != expected) {
                         hasClosedRegions = false;
                         throw new RequestRejectedException(
                                 "another restore of this cluster has superseded this one");
                     }
+                    return result.range();
                 });
     }
 }

@@ -2,6 +2,7 @@ package io.flaredb.client.internal.operation;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.KeyValue;
+import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
@@ -55,7 +56,8 @@ public final class BatchWriter {
                                 }),
                         deadline);
         return MultiRegionWrite.Part.ofKeys(
-                keys, CrossRegionException.recover(write, staleBoundaries -> putAll(entries)));
+                keys,
+                MultiRegionWrite.resendAfterSplit(kv, write, () -> putAll(entries), deadline));
     }
 
     /**

@@ -4,11 +4,16 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.spi.CrossRegionException;
+import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.WriteOutcomes;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 
 /**
  * Combines the per-region writes of a batch put or range delete into one result. Each part has its
@@ -45,6 +50,44 @@ final class MultiRegionWrite {
                 .exceptionally(error -> {
                     throw combinedFailure(parts, Futures.unwrap(error));
                 });
+    }
+
+    /**
+     * Continues with {@code resend} if a split has divided the keys of a part, unless the part was
+     * applied before the split.
+     */
+    static CompletableFuture<Void> resendAfterSplit(
+            KvSender kv,
+            CompletableFuture<Void> write,
+            Supplier<CompletableFuture<Void>> resend,
+            Deadline deadline) {
+        return write.exceptionallyCompose(error -> {
+            Throwable cause = Futures.unwrap(error);
+            if (cause instanceof OutcomeUnknownException unknown
+                    && unknown.getCause() instanceof CrossRegionException) {
+                // Both halves inherit the record of a caller's ID, so they deduplicate the new
+                // parts.
+                return kv.hasCallerId()
+                        ? resend.get().exceptionallyCompose(failure -> write)
+                        : resolveAndResend(unknown, resend, deadline);
+            }
+            return cause instanceof CrossRegionException
+                    ? resend.get()
+                    : CompletableFuture.failedFuture(cause);
+        });
+    }
+
+    private static CompletableFuture<Void> resolveAndResend(
+            OutcomeUnknownException unknown,
+            Supplier<CompletableFuture<Void>> resend,
+            Deadline deadline) {
+        return unknown.resolveAsync(Runnable::run)
+                .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                .exceptionallyCompose(failure -> CompletableFuture.failedFuture(unknown))
+                .thenCompose(outcome ->
+                        outcome instanceof WriteOutcome.NotApplied
+                                ? resend.get()
+                                : CompletableFuture.completedFuture(null));
     }
 
     private static RuntimeException combinedFailure(List<Part> parts, Throwable failure) {

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.operation;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
@@ -21,8 +22,8 @@ import java.util.concurrent.ConcurrentLinkedQueue;
  * Executes one range delete as one idempotent write per region.
  *
  * <p>The bounds of a part are fixed before its first attempt, so a request ID always identifies the
- * same deletion. If the region turns out to be smaller, the part is split again, but only if no
- * attempt can have been applied. Otherwise {@link KvSender#write} reports an unknown outcome.
+ * same deletion. If the region turns out to be smaller, the part is split again, unless it has been
+ * applied.
  */
 public final class RangeDeleter {
     /** Limits the load of one deletion on the stores. The remaining parts wait for a free slot. */
@@ -92,7 +93,7 @@ public final class RangeDeleter {
                                 List.of(range.startInclusive()),
                                 (region, id) -> request(range, region, id)),
                         deadline);
-        return CrossRegionException.recover(write, staleBoundaries -> delete(range));
+        return MultiRegionWrite.resendAfterSplit(kv, write, () -> delete(range), deadline);
     }
 
     private static DeleteRangeRequest request(KeyRange range, RegionRef region, RequestId id) {

@@ -277,7 +277,11 @@ public final class PlacementClient {
         long cluster = checkClusterId(response.getClusterId());
         if (!response.hasRoute()) {
             throw new RetryableException(
-                    "cluster " + Long.toUnsignedString(cluster) + " has no store yet");
+                    "cluster "
+                            + Long.toUnsignedString(cluster)
+                            + (connection.locator().isBound()
+                                    ? " has no route for the key yet"
+                                    : " has no store yet"));
         }
         pinClusterId(cluster);
         return response.getRoute();
@@ -326,7 +330,7 @@ public final class PlacementClient {
                 .thenCompose(response -> {
                     response.getRoutesList().stream()
                             .map(ClusterInfoMapper::region)
-                            .forEach(found::add);
+                            .forEach(region -> append(found, region));
                     Bytes end =
                             response.getRoutesCount() == 0
                                     ? Bytes.EMPTY // the cluster has no regions yet
@@ -335,6 +339,15 @@ public final class PlacementClient {
                             ? CompletableFuture.completedFuture(List.copyOf(found))
                             : regionsFrom(found, end, deadline);
                 });
+    }
+
+    /** Replaces the regions of earlier pages that have since been merged into {@code region}. */
+    private static void append(List<RegionInfo> found, RegionInfo region) {
+        while (!found.isEmpty()
+                && region.range().contains(found.get(found.size() - 1).range().startInclusive())) {
+            found.remove(found.size() - 1);
+        }
+        found.add(region);
     }
 
     /**

@@ -5,18 +5,17 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.Route;
+import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.session.RequestTicket;
 import io.flaredb.client.internal.session.SessionExpiredException;
-import io.flaredb.client.internal.session.SessionPool;
+import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
-import java.security.SecureRandom;
-import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,21 +29,14 @@ final class IdempotentWriter {
     private final RegionRequestSender leaderSender;
     private final RetryLoop retry;
 
-    /** Created eagerly, because seeding is too slow to count against a write's timeout. */
-    private final SecureRandom random = new SecureRandom();
-
-    /**
-     * The sessions of each region. A region stores the results of consecutive sequence numbers in
-     * one record, so separate sessions without gaps need the least storage.
-     */
-    private final Map<Long, SessionPool> sessionsByRegion;
+    private final RegionSessions sessions;
 
     IdempotentWriter(
             RegionLocator locator,
             StoreRpcClient stores,
             RegionRequestSender leaderSender,
             RetryLoop retry) {
-        this(locator, stores, leaderSender, retry, new ConcurrentHashMap<>());
+        this(locator, stores, leaderSender, retry, new RegionSessions(System::currentTimeMillis));
     }
 
     private IdempotentWriter(
@@ -52,8 +44,8 @@ final class IdempotentWriter {
             StoreRpcClient stores,
             RegionRequestSender leaderSender,
             RetryLoop retry,
-            Map<Long, SessionPool> sessionsByRegion) {
-        this.sessionsByRegion = sessionsByRegion;
+            RegionSessions sessions) {
+        this.sessions = sessions;
         this.locator = locator;
         this.stores = stores;
         this.leaderSender = leaderSender;
@@ -62,7 +54,7 @@ final class IdempotentWriter {
 
     /** Returns a writer with the same sessions that uses other connections. */
     IdempotentWriter through(StoreRpcClient otherStores, RegionRequestSender otherSender) {
-        return new IdempotentWriter(locator, otherStores, otherSender, retry, sessionsByRegion);
+        return new IdempotentWriter(locator, otherStores, otherSender, retry, sessions);
     }
 
     /** Returns a writer that shares no session with this one. */
@@ -81,19 +73,13 @@ final class IdempotentWriter {
         return retry.run(deadline, inFlight::attempt, inFlight);
     }
 
-    private RequestTicket nextTicket(Route route) {
-        return sessionsByRegion
-                .computeIfAbsent(
-                        route.regionId(), id -> new SessionPool(random, System::currentTimeMillis))
-                .next();
-    }
-
     /** The state of one write. Its attempts start sequentially, so the fields need no lock. */
     private final class InFlightWrite<Q, R, T extends @Nullable Object>
             implements RetryLoop.ResultMapper<R, T> {
         private final KvWrite<Q, R, T> write;
         private final RetryState state;
         private final @Nullable RequestId callerId;
+        private RegionContext sentContext = RegionContext.getDefaultInstance();
         private @Nullable RequestTicket
                 ticket; // null until the region is known, and with a caller's ID
 
@@ -113,6 +99,7 @@ final class IdempotentWriter {
 
         private CompletableFuture<R> send(Route route) {
             Q request = write.request().apply(route, requestId(route));
+            sentContext = write.method().context(request);
             return stores.attempt(
                     route,
                     StoreMethod.of(write.method()),
@@ -126,7 +113,7 @@ final class IdempotentWriter {
                 return callerId;
             }
             if (ticket == null) {
-                ticket = nextTicket(route);
+                ticket = sessions.next(route.regionId());
             }
             return ticket.id();
         }
@@ -153,6 +140,11 @@ final class IdempotentWriter {
         }
 
         @Override
+        public boolean awaitsSupersededAttempts(Throwable cause) {
+            return !(cause instanceof CrossRegionException);
+        }
+
+        @Override
         public Throwable onFailure(Throwable cause) {
             if (state.mayHaveBeenApplied()) {
                 // The ticket stays in flight, so the region retains the result until it is
@@ -164,7 +156,11 @@ final class IdempotentWriter {
                         callerId != null
                                 ? null
                                 : new WriteResolver(
-                                        leaderSender, write, ticket(), state.deadline()));
+                                        leaderSender,
+                                        write,
+                                        sentContext,
+                                        ticket(),
+                                        state.deadline()));
             }
             if (ticket != null) {
                 ticket.release();

@@ -1,11 +1,5 @@
 package io.flaredb.client.internal.remote;
 
-import io.flaredb.client.internal.spi.KvMessageMapper;
-
-import io.flaredb.proto.region.SplitRegionRequest;
-import io.flaredb.proto.region.SplitRegionResponse;
-import io.flaredb.proto.region.MergeRegionRequest;
-import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
@@ -14,6 +8,7 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.Route;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
@@ -25,7 +20,11 @@ import io.flaredb.proto.region.ComputeHashRequest;
 import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
+import io.flaredb.proto.region.MergeRegionRequest;
+import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
+import io.flaredb.proto.region.SplitRegionRequest;
+import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -33,8 +32,8 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Executes splits, merges, membership changes, leadership transfers and consistency checks through a region's
- * leader. Thread-safe.
+ * Executes splits, merges, membership changes, leadership transfers and consistency checks through
+ * a region's leader. Thread-safe.
  */
 public final class RegionAdmin {
     /** The time limit for finding a leader that starts a consistency check. */
@@ -101,12 +100,34 @@ public final class RegionAdmin {
     }
 
     CompletableFuture<SplitRegionResponse> split(Bytes key, boolean autoMerge, Deadline deadline) {
-return regions.sendByKey(key, RegionMethods.SPLIT, route -> SplitRegionRequest.newBuilder().setContext(route.context()).setKey(KvMessageMapper.toProto(key)).setAutoMerge(autoMerge).build(), (route, response) -> response, (SplitRegionResponse response) -> response, deadline); }
+        return regions.sendByKey(
+                key,
+                RegionMethods.SPLIT,
+                route ->
+                        SplitRegionRequest.newBuilder()
+                                .setContext(route.context())
+                                .setKey(KvMessageMapper.toProto(key))
+                                .setAutoMerge(autoMerge)
+                                .build(),
+                (route, response) -> response,
+                (SplitRegionResponse response) -> response,
+                deadline);
+    }
 
-CompletableFuture<Region> merge(long targetId, long sourceId, Deadline deadline) {
-return regions.sendByRegionId(targetId, RegionMethods.MERGE, route -> MergeRegionRequest.newBuilder().setContext(route.context()).setSourceRegionId(sourceId).build(), deadline).thenApply(MergeRegionResponse::getRegion); }
+    CompletableFuture<Region> merge(long targetId, long sourceId, Deadline deadline) {
+        return regions.sendByRegionId(
+                        targetId,
+                        RegionMethods.MERGE,
+                        route ->
+                                MergeRegionRequest.newBuilder()
+                                        .setContext(route.context())
+                                        .setSourceRegionId(sourceId)
+                                        .build(),
+                        deadline)
+                .thenApply(MergeRegionResponse::getRegion);
+    }
 
-CompletableFuture<Void> checkWritable(Bytes key, Deadline deadline) {
+    CompletableFuture<Void> checkWritable(Bytes key, Deadline deadline) {
         return regions.sendByKey(
                         key,
                         RegionMethods.CHECK_WRITABLE,

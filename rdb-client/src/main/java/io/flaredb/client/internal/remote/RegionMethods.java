@@ -1,9 +1,5 @@
 package io.flaredb.client.internal.remote;
 
-import io.flaredb.proto.region.SplitRegionRequest;
-import io.flaredb.proto.region.SplitRegionResponse;
-import io.flaredb.proto.region.MergeRegionRequest;
-import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.client.internal.remote.StoreMethod.Effect;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
@@ -14,8 +10,12 @@ import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
+import io.flaredb.proto.region.MergeRegionRequest;
+import io.flaredb.proto.region.MergeRegionResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
+import io.flaredb.proto.region.SplitRegionRequest;
+import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 
@@ -39,9 +39,17 @@ final class RegionMethods {
                     Effect.CHANGE,
                     r -> r.hasRegionError() ? r.getRegionError() : null);
 
-    static final StoreMethod<SplitRegionRequest, SplitRegionResponse> SPLIT = new StoreMethod<>(FlareRegionGrpc.getSplitRegionMethod(), Effect.CHANGE, r -> r.hasRegionError() ? r.getRegionError() : null);
-static final StoreMethod<MergeRegionRequest, MergeRegionResponse> MERGE = new StoreMethod<>(FlareRegionGrpc.getMergeRegionMethod(), Effect.CHANGE, r -> r.hasRegionError() ? r.getRegionError() : null);
-static final StoreMethod<ComputeHashRequest, ComputeHashResponse> COMPUTE_HASH =
+    static final StoreMethod<SplitRegionRequest, SplitRegionResponse> SPLIT =
+            new StoreMethod<>(
+                    FlareRegionGrpc.getSplitRegionMethod(),
+                    Effect.CHANGE,
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
+    static final StoreMethod<MergeRegionRequest, MergeRegionResponse> MERGE =
+            new StoreMethod<>(
+                    FlareRegionGrpc.getMergeRegionMethod(),
+                    Effect.CHANGE,
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
+    static final StoreMethod<ComputeHashRequest, ComputeHashResponse> COMPUTE_HASH =
             new StoreMethod<>(
                     FlareRegionGrpc.getComputeHashMethod(),
                     Effect.NONE, // a duplicate check is harmless

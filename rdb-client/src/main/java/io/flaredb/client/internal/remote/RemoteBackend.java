@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.bytes.Bytes;
-
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.ClusterEvent;
@@ -34,6 +33,7 @@ import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.proto.pd.GetActivityRequest;
@@ -42,7 +42,6 @@ import io.flaredb.proto.pd.ListEventsRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
-import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -295,9 +294,17 @@ public final class RemoteBackend implements Backend {
         return placement.regions(deadline);
     }
 
-@Override public CompletableFuture<SplitRegionResponse> splitRegion(Bytes key, boolean autoMerge, Deadline deadline) { return admin.split(key, autoMerge, deadline); }
+    @Override
+    public CompletableFuture<SplitRegionResponse> splitRegion(
+            Bytes key, boolean autoMerge, Deadline deadline) {
+        return admin.split(key, autoMerge, deadline);
+    }
 
-@Override public CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline) { return admin.merge(target.id(), sourceId, deadline); }
+    @Override
+    public CompletableFuture<Region> mergeRegion(
+            RegionInfo target, long sourceId, Deadline deadline) {
+        return admin.merge(target.id(), sourceId, deadline);
+    }
 
     public PlacementClient placement() {
         return placement;

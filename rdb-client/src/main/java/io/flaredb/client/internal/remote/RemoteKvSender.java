@@ -26,6 +26,11 @@ record RemoteKvSender(
     }
 
     @Override
+    public boolean hasCallerId() {
+        return callerId != null;
+    }
+
+    @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
         return reader.locate(key, deadline);
     }

@@ -28,7 +28,9 @@ record StoreMethod<Q, R>(
         NONE,
         /** Changes keys. Safe to retry and to hedge with the same request ID. */
         WRITE,
-        /** Changes a region's members, leader or range. May be slow, and is not retried once sent. */
+        /**
+         * Changes a region's members, leader or range. May be slow, and is not retried once sent.
+         */
         CHANGE
     }
 

@@ -24,7 +24,9 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SnapshotNotFound;
+import io.flaredb.proto.meta.Region;
 import io.grpc.Status;
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -453,7 +455,8 @@ final class StoreRpcClient {
                         state);
             }
             case REGION_NOT_FOUND ->
-                    onRegionMissing(route, "has no replica of region " + region(route), state);
+                    onRegionNotFound(
+                            route, error.getRegionNotFound().getCurrentRegionsList(), state);
             case KEY_NOT_IN_REGION -> {
                 locator.invalidate(route);
                 yield retryable(
@@ -513,6 +516,21 @@ final class StoreRpcClient {
                         state);
             }
         };
+    }
+
+    private RetryableException onRegionNotFound(
+            Route route, List<Region> current, RetryState state) {
+        String description = "has no replica of region " + region(route);
+        if (current.isEmpty()) {
+            return onRegionMissing(route, description, state);
+        }
+        boolean merged = locator.cacheSuccessors(route, current);
+        if (!merged) {
+            // The store is about to apply a split and may then lead the region, so it is not
+            // suspect.
+            locator.switchReplica(route);
+        }
+        return retryable(route, description, merged, state);
     }
 
     /** Avoids the store for this region, even if other servers still report it as the leader. */

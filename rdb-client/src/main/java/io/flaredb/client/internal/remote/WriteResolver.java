@@ -12,6 +12,7 @@ import io.flaredb.client.internal.spi.KvWrite;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import java.util.List;
@@ -28,6 +29,7 @@ final class WriteResolver
     private final Bytes key;
     private final boolean leaseWrite;
     private final boolean commit;
+    private final RegionContext user;
     private final RequestTicket ticket;
     private final Deadline deadline;
     private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
@@ -36,11 +38,14 @@ final class WriteResolver
     /**
      * Creates a resolver.
      *
+     * @param sentContext the context of an attempt; it names the user who owns a forwarded write's
+     *     session
      * @param deadline the write's deadline; each lookup gets the same timeout again
      */
     WriteResolver(
             RegionRequestSender leaderSender,
             KvWrite<?, ?, ?> write,
+            RegionContext sentContext,
             RequestTicket ticket,
             Deadline deadline) {
         this.leaderSender = leaderSender;
@@ -49,6 +54,11 @@ final class WriteResolver
                 write.method() == KvMethod.LEASE_GRANT || write.method() == KvMethod.LEASE_REVOKE;
         this.key = write.routingKey();
         this.commit = write.method() == KvMethod.COMMIT;
+        this.user =
+                RegionContext.newBuilder()
+                        .setOnBehalfOf(sentContext.getOnBehalfOf())
+                        .setOnBehalfOfTokenId(sentContext.getOnBehalfOfTokenId())
+                        .build();
         this.ticket = ticket;
         this.deadline = deadline;
     }
@@ -76,7 +86,7 @@ final class WriteResolver
     private ResolveWriteRequest request(RegionRef region) {
         var request =
                 ResolveWriteRequest.newBuilder()
-                        .setContext(region.context())
+                        .setContext(region.context().toBuilder().mergeFrom(user))
                         .setRequestId(ticket.id())
                         .setLease(leaseWrite)
                         .setCommit(commit);

@@ -74,6 +74,13 @@ public final class RetryLoop implements AutoCloseable {
         default Throwable onFailure(Throwable cause) {
             return cause;
         }
+
+        /**
+         * Returns false if the caller needs the remaining time to recover from a permanent failure.
+         */
+        default boolean awaitsSupersededAttempts(Throwable cause) {
+            return true;
+        }
     }
 
     /** The failure of an attempt that a hedged attempt has superseded. */
@@ -201,7 +208,7 @@ public final class RetryLoop implements AutoCloseable {
         /** Stops retrying, but lets superseded attempts succeed until the deadline. */
         private void failAfterInFlightAttempts(Throwable finalFailure) {
             this.finalFailure = finalFailure;
-            if (superseded.get() == 0) {
+            if (superseded.get() == 0 || !mapper.awaitsSupersededAttempts(finalFailure)) {
                 fail(finalFailure);
             } else {
                 timer.after(Math.max(0, deadline.remainingNanos()), () -> fail(finalFailure));

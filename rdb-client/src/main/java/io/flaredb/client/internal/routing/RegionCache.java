@@ -55,10 +55,10 @@ final class RegionCache {
         Bytes start = route.range().startInclusive();
         List<Bytes> replaced = new ArrayList<>();
         Map.Entry<Bytes, Route> cached = routes.floorEntry(start);
-        if (cached == null || !overlap(cached.getValue(), route)) {
+        if (cached == null || !cached.getValue().overlaps(route)) {
             cached = routes.higherEntry(start);
         }
-        while (cached != null && overlap(cached.getValue(), route)) {
+        while (cached != null && cached.getValue().overlaps(route)) {
             if (cached.getValue().isNewerThan(route)) {
                 return;
             }
@@ -67,10 +67,6 @@ final class RegionCache {
         }
         replaced.forEach(routes::remove);
         routes.put(start, route);
-    }
-
-    private static boolean overlap(Route one, Route other) {
-        return !one.range().intersect(other.range()).isEmpty();
     }
 
     /**

@@ -15,6 +15,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.RegionRoute;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -146,7 +147,7 @@ public final class RegionLocator {
             return CompletableFuture.completedFuture(route(region, storeId, address));
         }
         return placement
-                .routeOfRegion(region.getId(), lookupDeadline(deadline))
+                .route(KvMessageMapper.toBytes(region.getStartKey()), lookupDeadline(deadline))
                 .thenApply(response -> {
                     cacheAddresses(response);
                     HostAndPort found = stores.get(storeId);
@@ -411,20 +412,44 @@ public final class RegionLocator {
      * @return whether they included newer metadata
      */
     public boolean onEpochNotMatch(Route requested, List<Region> current) {
-        boolean updated = false;
-        for (Region region : current) {
-            // The store leads these regions or can redirect, unless it only served a stale read.
-            Route previous = requested.isStaleRead() ? cache.ofRegion(region.getId()) : null;
-            Route target = previous == null ? requested : previous;
-            Route route = route(region, target.storeId(), target.address());
-            if (!requested.isNewerThan(route) && !requested.isSameAs(route)) {
-                cache.put(route);
-                updated = true;
-            }
-        }
+        boolean updated = cacheSuccessors(requested, current);
         if (!updated) {
             refresh(requested);
         }
         return updated;
+    }
+
+    /**
+     * Caches those of a store's regions that supersede a route.
+     *
+     * @return whether there were any
+     */
+    public boolean cacheSuccessors(Route requested, List<Region> current) {
+        boolean superseded = false;
+        List<Route> unknown = new ArrayList<>();
+        for (Region region : current) {
+            Route route = route(region, requested.storeId(), requested.address());
+            if (!route.overlaps(requested) || !route.isNewerThan(requested)) {
+                continue;
+            }
+            superseded = true;
+            Route cached = cache.find(route.range().startInclusive());
+            if (cached == null) {
+                unknown.add(route);
+            } else if (route.isNewerThan(cached)) {
+                // The responding store may have served a stale read, or led the other region of a
+                // merge.
+                boolean knowsLeader =
+                        requested.isStaleRead() || cached.regionId() != requested.regionId();
+                unknown.add(
+                        knowsLeader && cached.isPeer(region)
+                                ? route.at(cached.storeId(), cached.address())
+                                : route);
+            }
+        }
+        if (!unknown.isEmpty()) {
+            cache.putAll(unknown);
+        }
+        return superseded;
     }
 }

@@ -53,6 +53,10 @@ public record Route(
         return of.getPeersList().stream().anyMatch(peer -> peer.getStoreId() == storeId);
     }
 
+    boolean overlaps(Route other) {
+        return !range.intersect(other.range).isEmpty();
+    }
+
     /** Returns whether both routes have the same region and epoch. */
     boolean isSameAs(Route other) {
         return regionId() == other.regionId() && region.getEpoch().equals(other.region.getEpoch());

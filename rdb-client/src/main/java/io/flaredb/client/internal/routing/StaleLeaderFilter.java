@@ -11,6 +11,9 @@ import java.util.concurrent.ConcurrentHashMap;
 final class StaleLeaderFilter {
     private record ReportedLeader(long storeId, long term, boolean stale) {}
 
+    /** Merged regions leave their entries behind. An evicted entry costs one redirect. */
+    private static final int MAX_REGIONS = 16_384;
+
     private final Map<Long, ReportedLeader> byRegion = new ConcurrentHashMap<>();
 
     /**
@@ -19,6 +22,9 @@ final class StaleLeaderFilter {
      * @return false if that leader is marked stale in this term
      */
     boolean accept(long regionId, long storeId, long term) {
+        if (byRegion.size() >= MAX_REGIONS) {
+            byRegion.clear();
+        }
         ReportedLeader reported =
                 byRegion.compute(
                         regionId,

@@ -69,6 +69,11 @@ public final class SessionPool {
         }
     }
 
+    /** Returns whether no write has replaced the current session since it became old. */
+    boolean isIdle() {
+        return isOld(current);
+    }
+
     /**
      * Also true if the clock was set back by more than the maximum age, because the age is then
      * unknown.

@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.spi;
 
 import io.flaredb.bytes.Bytes;
-
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.ActivitySample;
@@ -15,9 +14,9 @@ import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
-import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -91,11 +90,16 @@ public interface Backend extends AutoCloseable {
 
     CompletableFuture<List<RegionInfo>> regions(Deadline deadline);
 
-/** Splits the region that contains a key. A request that may have been applied is not retried. */
-CompletableFuture<SplitRegionResponse> splitRegion(Bytes key, boolean autoMerge, Deadline deadline);
+    /**
+     * Splits the region that contains a key. A request that may have been applied is not retried.
+     */
+    CompletableFuture<SplitRegionResponse> splitRegion(
+            Bytes key, boolean autoMerge, Deadline deadline);
 
-/** Merges a region into its left neighbor on the same stores. Retries like {@link #splitRegion}. */
-CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline);
+    /**
+     * Merges a region into its left neighbor on the same stores. Retries like {@link #splitRegion}.
+     */
+    CompletableFuture<Region> mergeRegion(RegionInfo target, long sourceId, Deadline deadline);
 
     CompletableFuture<List<ActivitySample>> activity(long afterMillis, Deadline deadline);
 

@@ -29,6 +29,14 @@ public interface KvSender {
         return this;
     }
 
+    /**
+     * Returns whether all writes of this sender have the same request ID, which another client
+     * chose.
+     */
+    default boolean hasCallerId() {
+        return false;
+    }
+
     /** Finds the region that contains a key. The empty key belongs to the first region. */
     CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline);
 

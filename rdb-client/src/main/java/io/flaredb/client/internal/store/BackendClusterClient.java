@@ -9,6 +9,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.spi.WatchTransport;
@@ -30,6 +31,7 @@ import io.grpc.Context;
 import java.util.Collection;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -88,13 +90,37 @@ public final class BackendClusterClient implements ClusterClient {
     @Override
     public <Q, R> CompletableFuture<R> sendByKey(
             KvMethod<Q, R> method, Q request, Deadline deadline) {
+        return sendByKey(method, request, RegionRef::context, deadline);
+    }
+
+    private <Q, R> CompletableFuture<R> sendByKey(
+            KvMethod<Q, R> method,
+            Q request,
+            Function<RegionRef, RegionContext> context,
+            Deadline deadline) {
         return detached(() ->
                 ForwardedRequest.sendByKey(
                         senderFor(method, request, RegionContext.getDefaultInstance()),
                         method,
                         request,
                         RequestFields.key(request),
+                        context,
                         deadline));
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendToRange(
+            KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
+        return sendByKey(
+                method,
+                request,
+                region -> {
+                    if (!region.range().equals(range)) {
+                        throw new CrossRegionException(region);
+                    }
+                    return region.context();
+                },
+                deadline);
     }
 
     @Override

@@ -77,6 +77,14 @@ public interface ClusterClient extends AutoCloseable {
     /** Sends a request as the store, to the region that contains its {@code key} field. */
     <Q, R> CompletableFuture<R> sendByKey(KvMethod<Q, R> method, Q request, Deadline deadline);
 
+    /**
+     * Like {@link #sendByKey}, but fails with {@link
+     * io.flaredb.client.internal.spi.CrossRegionException} unless the key's region has exactly this
+     * range.
+     */
+    <Q, R> CompletableFuture<R> sendToRange(
+            KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline);
+
     /** Returns the range of a key's region. It may come from a cache and be outdated. */
     CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline);
 

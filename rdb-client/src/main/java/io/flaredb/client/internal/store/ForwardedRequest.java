@@ -128,7 +128,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                 request instanceof CommitRequest commit
                         ? KvMessageMapper.anchorOf(commit)
                         : RequestFields.key(request);
-        return sendByKey(kv, method, request, key, deadline);
+        return sendByKey(kv, method, request, key, RegionRef::context, deadline);
     }
 
     private ForwardedLeaseRequest leases() {
@@ -137,12 +137,17 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
 
     /** Sends a whole request to the region that contains a key. */
     static <Q, R> CompletableFuture<R> sendByKey(
-            KvSender kv, KvMethod<Q, R> method, Q request, Bytes key, Deadline deadline) {
+            KvSender kv,
+            KvMethod<Q, R> method,
+            Q request,
+            Bytes key,
+            Function<RegionRef, RegionContext> context,
+            Deadline deadline) {
         if (method.kind() != KvMethod.Kind.WRITE) {
             return kv.read(
                     method,
                     key,
-                    region -> RequestFields.withContext(request, region.context()),
+                    region -> RequestFields.withContext(request, context.apply(region)),
                     (unused, response) -> response,
                     deadline);
         }
@@ -152,7 +157,8 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
                         List.of(key),
                         (region, id) ->
                                 RequestFields.withRequestId(
-                                        RequestFields.withContext(request, region.context()), id),
+                                        RequestFields.withContext(request, context.apply(region)),
+                                        id),
                         response -> response,
                         unused -> {
                             throw new IllegalStateException(

@@ -19,6 +19,11 @@ import org.jspecify.annotations.Nullable;
 record OnBehalfOfSender(RegionContext user, KvSender sender) implements KvSender {
 
     @Override
+    public boolean hasCallerId() {
+        return sender.hasCallerId();
+    }
+
+    @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
         return sender.locate(key, deadline).thenApply(this::withUser);
     }

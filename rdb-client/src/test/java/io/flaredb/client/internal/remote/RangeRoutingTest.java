@@ -76,15 +76,22 @@ class RangeRoutingTest extends SingleStoreFixture {
     }
 
     @Test
-    void doesNotSplitRangeDeleteThatMayHaveBeenApplied() {
+    void doesNotResendRangeDeleteThatWasAppliedBeforeASplit() {
         store.then(new Step.ApplyAndFail(Status.UNAVAILABLE), splitAtM());
 
-        OutcomeUnknownException unknown =
-                catchThrowableOfType(
-                        OutcomeUnknownException.class, () -> db.raw().deleteRange(KeyRange.ALL));
+        db.raw().deleteRange(KeyRange.ALL);
 
         assertThat(store.ids).extracting(RequestId::getSequence).containsOnly(1L);
-        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
+        assertThat(regionsAddressed()).isOne();
+    }
+
+    @Test
+    void resendsRangeDeleteThatWasLostBeforeASplit() {
+        store.then(new Step.Fail(Status.UNAVAILABLE), splitAtM());
+
+        db.raw().deleteRange(KeyRange.ALL);
+
+        assertThat(store.raw).isEmpty();
     }
 
     @Test

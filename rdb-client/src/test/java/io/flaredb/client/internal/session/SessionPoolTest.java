@@ -194,4 +194,19 @@ class SessionPoolTest {
         RequestTicket last = pool.next();
         assertThat(last.id().getLowestInFlight()).isEqualTo(last.sequence());
     }
+
+    @Test
+    void dropsThePoolsOfRegionsWithoutRecentWrites() {
+        AtomicLong timeMs = new AtomicLong(1);
+        RegionSessions regions = new RegionSessions(timeMs::get);
+        SessionPool merged = regions.next(1).pool();
+        SessionPool active = regions.next(2).pool();
+
+        timeMs.addAndGet(SessionPool.MAX_AGE_MS + 1);
+        regions.next(2).release();
+        regions.next(3).release();
+
+        assertThat(regions.next(1).pool()).isNotSameAs(merged);
+        assertThat(regions.next(2).pool()).isSameAs(active);
+    }
 }
