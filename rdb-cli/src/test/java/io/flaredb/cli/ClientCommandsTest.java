@@ -429,6 +429,26 @@ class ClientCommandsTest {
     }
 
     @Test
+    void changesTheRegionSettings() {
+        assertSucceeds("", "config", "set", "region-max-size", "2GiB");
+        assertSucceeds("", "config", "set", "region-merge-delay", "20m");
+        assertSucceeds("", "config", "protect-prefix", "orders/");
+        assertThat(json("config", "show").toString()).contains("2147483648", "1200000", "orders/");
+        assertSucceeds("", "config", "unprotect-prefix", "orders/");
+        assertThat(json("config", "show").getAsJsonArray("protected_prefixes")).isEmpty();
+        assertRejected("config", "set", "region-max-size", "1KiB");
+    }
+
+    @Test
+    void selectsTheRegionsToList() {
+        assertThat(json("region", "list", "--prefix=a", "--sort=size", "--limit=1").toString())
+                .contains("approximate_keys");
+        assertThat(json("region", "list", "--from=b", "--to=a").getAsJsonArray("regions"))
+                .isEmpty();
+        assertRejected("region", "list", "--sort=color");
+    }
+
+    @Test
     void listsPausesAndResumesSchedulers() {
         assertSucceeds("", "scheduler", "pause", "balance-leaders");
         assertThat(CliRun.flaredb(env, new byte[0], "scheduler", "list").out())

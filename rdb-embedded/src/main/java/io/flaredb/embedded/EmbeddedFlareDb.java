@@ -63,7 +63,11 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         try {
             prepareDirectory(dataDir);
             FatalErrorLatch fatal = new FatalErrorLatch();
-            PdNode pd = PdNode.openInProcess(dataDir.resolve("pd"), PdOptions.defaults(), fatal);
+            PdNode pd =
+                    PdNode.openInProcess(
+                            dataDir.resolve("pd"),
+                            PdOptions.defaults().withRegionMaxSizeBytes(0),
+                            fatal);
             try {
                 requireOnlyMember(dataDir, pd);
                 return openStore(dataDir.resolve("store"), options, pd, fatal, timer);

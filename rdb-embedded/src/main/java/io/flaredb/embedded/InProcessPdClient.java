@@ -4,6 +4,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -43,8 +45,19 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
     }
 
     @Override
-    public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
-        return call(() -> driver.regionHeartbeat(request));
+    public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
+        return call(() -> driver.regionHeartbeats(requests));
+    }
+
+    @Override
+    public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
+        return call(() -> {
+            try {
+                return driver.allocateSplit(request);
+            } catch (PlacementDriverException.InvalidRequest e) {
+                throw new IllegalArgumentException(e.getMessage(), e);
+            }
+        });
     }
 
     @Override

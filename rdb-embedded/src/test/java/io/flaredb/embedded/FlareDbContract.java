@@ -473,7 +473,7 @@ abstract class FlareDbContract {
         assertThat(db().cluster().settings().replicas()).isEqualTo(1);
         assertThat(db().cluster().schedulers())
                 .extracting(SchedulerInfo::name)
-                .containsExactly("repair", "balance-replicas", "balance-leaders");
+                .containsExactly("repair", "split", "merge", "balance-replicas", "balance-leaders");
         assertThatThrownBy(() -> db().cluster().decommissionStore(1))
                 .isInstanceOf(RequestRejectedException.class);
         assertThatThrownBy(() -> db().cluster().setReplicas(3))

@@ -16,16 +16,27 @@ import java.time.Duration;
  *     election; 100 ms to 60 s
  * @param snapshotCount the number of applied entries that triggers log compaction; at least 1
  * @param version the release that the member reports; tests use it to simulate an older one
+ * @param regionMaxSizeBytes the size above which a region is split, unless the cluster has its own
+ *     setting; 0 disables automatic splits and merges
+ * @param regionMergeDelay how long after a split or a change of the leader a region is not merged,
+ *     unless the cluster has its own setting
  */
 public record PdOptions(
         ServerEnvironment environment,
         Duration maxStoreDownTime,
         Duration electionTimeout,
         long snapshotCount,
-        NodeVersion version) {
+        NodeVersion version,
+        long regionMaxSizeBytes,
+        Duration regionMergeDelay) {
 
     /** Longer than the interval between a store's heartbeats. */
     public static final Duration MIN_STORE_DOWN_TIME = Duration.ofSeconds(3);
+
+    public static final long MIN_REGION_MAX_SIZE = 64L << 10;
+    public static final long MAX_REGION_MAX_SIZE = 1L << 40;
+    public static final Duration MIN_MERGE_DELAY = Duration.ofSeconds(1);
+    public static final Duration MAX_MERGE_DELAY = Duration.ofDays(1);
 
     public PdOptions {
         if (maxStoreDownTime.compareTo(MIN_STORE_DOWN_TIME) < 0
@@ -45,26 +56,85 @@ public record PdOptions(
                 Duration.ofMinutes(5),
                 Duration.ofMillis(500),
                 2_000,
-                ClusterVersion.LOCAL);
+                ClusterVersion.LOCAL,
+                1L << 30,
+                Duration.ofMinutes(10));
     }
 
     public PdOptions withEnvironment(ServerEnvironment value) {
-        return new PdOptions(value, maxStoreDownTime, electionTimeout, snapshotCount, version);
+        return new PdOptions(
+                value,
+                maxStoreDownTime,
+                electionTimeout,
+                snapshotCount,
+                version,
+                regionMaxSizeBytes,
+                regionMergeDelay);
     }
 
     public PdOptions withMaxStoreDownTime(Duration value) {
-        return new PdOptions(environment, value, electionTimeout, snapshotCount, version);
+        return new PdOptions(
+                environment,
+                value,
+                electionTimeout,
+                snapshotCount,
+                version,
+                regionMaxSizeBytes,
+                regionMergeDelay);
     }
 
     public PdOptions withElectionTimeout(Duration value) {
-        return new PdOptions(environment, maxStoreDownTime, value, snapshotCount, version);
+        return new PdOptions(
+                environment,
+                maxStoreDownTime,
+                value,
+                snapshotCount,
+                version,
+                regionMaxSizeBytes,
+                regionMergeDelay);
     }
 
     public PdOptions withSnapshotCount(long value) {
-        return new PdOptions(environment, maxStoreDownTime, electionTimeout, value, version);
+        return new PdOptions(
+                environment,
+                maxStoreDownTime,
+                electionTimeout,
+                value,
+                version,
+                regionMaxSizeBytes,
+                regionMergeDelay);
     }
 
     public PdOptions withVersion(NodeVersion value) {
-        return new PdOptions(environment, maxStoreDownTime, electionTimeout, snapshotCount, value);
+        return new PdOptions(
+                environment,
+                maxStoreDownTime,
+                electionTimeout,
+                snapshotCount,
+                value,
+                regionMaxSizeBytes,
+                regionMergeDelay);
+    }
+
+    public PdOptions withRegionMaxSizeBytes(long value) {
+        return new PdOptions(
+                environment,
+                maxStoreDownTime,
+                electionTimeout,
+                snapshotCount,
+                version,
+                value,
+                regionMergeDelay);
+    }
+
+    public PdOptions withRegionMergeDelay(Duration value) {
+        return new PdOptions(
+                environment,
+                maxStoreDownTime,
+                electionTimeout,
+                snapshotCount,
+                version,
+                regionMaxSizeBytes,
+                value);
     }
 }

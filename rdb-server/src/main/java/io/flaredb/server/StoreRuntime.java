@@ -1,6 +1,10 @@
 package io.flaredb.server;
 
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftHost;
@@ -16,9 +20,11 @@ import io.flaredb.server.lease.LeaseDeadlineSource;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
+import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
+import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
@@ -125,14 +131,7 @@ record StoreRuntime(
                 new RangeChangeCoordinator(
                         engine,
                         regions,
-                        (parent, _) -> {
-                            Region.Builder child =
-                                    parent.toBuilder().setId(pd.allocatePeerId(self.clusterId()));
-                            child.getPeersBuilderList()
-                                    .forEach(peer ->
-                                            peer.setId(pd.allocatePeerId(self.clusterId())));
-                            return child.build();
-                        },
+                        (parent, key) -> allocateChild(pd, self, parent, key),
                         new ReplicaFlusher(engine, self.storeId(), regions, storeAdmin),
                         new ReplicaReconciler(
                                 regions,
@@ -156,6 +155,7 @@ record StoreRuntime(
                         addresses,
                         regions,
                         confChanges,
+                        rangeChanges,
                         verifier,
                         heartbeats::trigger,
                         stallDetector::isStalled,
@@ -188,6 +188,26 @@ record StoreRuntime(
                         List.of(new KeyDeadlineSource(engine), new LeaseDeadlineSource(engine)),
                         options.environment().newMetricGroup(),
                         onFatal));
+    }
+
+    private static Region allocateChild(PdClient pd, StoreIdentity self, Region parent, Bytes key) {
+        try {
+            AllocateSplitResponse ids =
+                    pd.allocateSplit(
+                            AllocateSplitRequest.newBuilder()
+                                    .setClusterId(self.clusterId())
+                                    .setRegion(parent)
+                                    .setSplitKey(ByteString.copyFrom(key.unsafeArray()))
+                                    .build());
+            return Region.newBuilder()
+                    .setId(ids.getRegionId())
+                    .addAllPeers(ids.getPeersList())
+                    .build();
+        } catch (PdException e) {
+            throw e.isRejection()
+                    ? new ChangeRejectedException("cannot split the region: " + e.getMessage(), e)
+                    : e;
+        }
     }
 
     /** Called when a region's leader or configuration has changed. */

@@ -5,6 +5,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -104,9 +106,25 @@ public final class FakePdClient implements PdClient {
     }
 
     @Override
-    public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
+    public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
+        return requests.stream().map(this::regionHeartbeat).toList();
+    }
+
+    @Override
+    public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
+        var child = AllocateSplitResponse.newBuilder().setRegionId(nextPeerId.getAndIncrement());
+        request.getRegion()
+                .getPeersList()
+                .forEach(peer ->
+                        child.addPeers(peer.toBuilder().setId(nextPeerId.getAndIncrement())));
+        return child.build();
+    }
+
+    private RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         if (request.getRegion().getId() == rejectedRegion) {
-            throw PdException.rejected("rejected by the test", new IllegalStateException());
+            return RegionHeartbeatResponse.newBuilder()
+                    .setRejection("rejected by the test")
+                    .build();
         }
         regionHeartbeats.add(request);
         return RegionHeartbeatResponse.getDefaultInstance();

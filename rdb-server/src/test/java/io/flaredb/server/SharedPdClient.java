@@ -5,6 +5,8 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -15,7 +17,6 @@ import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.server.placement.PdClient;
-import io.flaredb.server.placement.PdException;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -96,13 +97,28 @@ final class SharedPdClient implements PdClient {
     }
 
     @Override
-    public synchronized RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
+    public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
+        return requests.stream().map(this::regionHeartbeat).toList();
+    }
+
+    @Override
+    public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
+        var child = AllocateSplitResponse.newBuilder().setRegionId(nextPeerId.getAndIncrement());
+        request.getRegion()
+                .getPeersList()
+                .forEach(peer ->
+                        child.addPeers(peer.toBuilder().setId(nextPeerId.getAndIncrement())));
+        return child.build();
+    }
+
+    synchronized RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         Region region = request.getRegion();
         long epoch = region.getEpoch().getConfVersion();
         long currentEpoch = descriptor.getEpoch().getConfVersion();
         if (epoch == currentEpoch && !region.equals(descriptor)) {
-            throw PdException.rejected(
-                    "a different descriptor has the same epoch", new IllegalArgumentException());
+            return RegionHeartbeatResponse.newBuilder()
+                    .setRejection("a different descriptor has the same epoch")
+                    .build();
         }
         if (epoch > currentEpoch) {
             descriptor = region;

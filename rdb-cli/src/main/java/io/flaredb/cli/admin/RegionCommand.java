@@ -1,20 +1,27 @@
 package io.flaredb.cli.admin;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.kv.RangeOptions;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.RegionInfo;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.OptionalLong;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
 
 /** Groups the {@code flaredb region} commands and implements {@code region list}. */
 @Command(
@@ -42,17 +49,70 @@ public final class RegionCommand extends CommandGroup {
             @Nullable Uint64 leaderStore,
             long term,
             long approximateSizeBytes,
+            long approximateKeys,
             long appliedIndex,
             double readsPerSecond,
             double writesPerSecond,
             String health,
             @Nullable String problem) {}
 
-    @Command(name = "list", description = "List all regions in key order.")
+    enum SortColumn {
+        SIZE,
+        KEYS,
+        READS,
+        WRITES;
+
+        double of(RegionInfo region) {
+            return switch (this) {
+                case SIZE -> (double) region.approximateSizeBytes();
+                case KEYS -> (double) region.approximateKeys();
+                case READS -> region.rates().readsPerSecond();
+                case WRITES -> region.rates().writesPerSecond();
+            };
+        }
+    }
+
+    static final class SortColumnConverter extends Converters.Choice<SortColumn> {
+        SortColumnConverter() {
+            super(SortColumn.values());
+        }
+    }
+
+    static final class RegionLimit extends Converters.Count {
+        RegionLimit() {
+            super(1_000_000);
+        }
+    }
+
+    @Command(name = "list", description = "List all regions, or those of a key range.")
     static final class ListRegions extends ClientCommand {
+        @Mixin private RangeOptions range;
+
+        @Option(
+                names = "--sort",
+                paramLabel = "COLUMN",
+                converter = SortColumnConverter.class,
+                description =
+                        "Sort by size, keys, reads or writes, highest first. Default: key order.")
+        private @Nullable SortColumn sort;
+
+        @Option(
+                names = "--limit",
+                paramLabel = "N",
+                converter = RegionLimit.class,
+                description = "List only the first N regions.")
+        private int limit = Integer.MAX_VALUE;
+
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            List<RegionInfo> regions = db.cluster().regions();
+            KeyRange keys = range.toRange(options);
+            Stream<RegionInfo> selected =
+                    db.cluster().regions().stream()
+                            .filter(region -> !region.range().intersect(keys).isEmpty());
+            if (sort != null) {
+                selected = selected.sorted(Comparator.comparingDouble(sort::of).reversed());
+            }
+            List<RegionInfo> regions = selected.limit(limit).toList();
             if (output.isJson()) {
                 output.json(new RegionListJson(json(regions)));
             } else {
@@ -78,6 +138,7 @@ public final class RegionCommand extends CommandGroup {
                 leader.isPresent() ? new Uint64(leader.getAsLong()) : null,
                 region.term(),
                 region.approximateSizeBytes(),
+                region.approximateKeys(),
                 region.appliedIndex(),
                 region.rates().readsPerSecond(),
                 region.rates().writesPerSecond(),
@@ -100,6 +161,7 @@ public final class RegionCommand extends CommandGroup {
                         "LEADER",
                         "TERM",
                         "SIZE",
+                        "KEYS",
                         "READS/S",
                         "WRITES/S",
                         "HEALTH");
@@ -120,6 +182,7 @@ public final class RegionCommand extends CommandGroup {
                                     : "-",
                             Long.toUnsignedString(region.term()),
                             Table.size(region.approximateSizeBytes()),
+                            Long.toString(region.approximateKeys()),
                             rate(region.rates().readsPerSecond()),
                             rate(region.rates().writesPerSecond()),
                             name(region.health())));

@@ -61,7 +61,7 @@ public final class SchedulerCommand extends CommandGroup {
                 arity = "0..1",
                 paramLabel = "SCHEDULER",
                 description =
-                        "repair, balance-replicas or balance-leaders. Default: all schedulers.")
+                        "repair, split, merge, balance-replicas or balance-leaders. Default: all schedulers.")
         private @Nullable String name;
 
         List<String> names(FlareDb db) {

@@ -3,6 +3,7 @@ package io.flaredb.cli.command;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.OutputFormat;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.PdOptions;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Iterator;
@@ -145,6 +146,23 @@ public final class Converters {
 
         final String expected() {
             return expected;
+        }
+    }
+
+    /** Parses the maximum size of a region. */
+    public static final class RegionSize extends Size {
+        RegionSize() {
+            super(
+                    PdOptions.MIN_REGION_MAX_SIZE,
+                    PdOptions.MAX_REGION_MAX_SIZE,
+                    "64KiB and 1024GiB");
+        }
+    }
+
+    /** Parses the delay between a split and a merge. */
+    public static final class MergeDelay extends Durations {
+        MergeDelay() {
+            super(PdOptions.MIN_MERGE_DELAY, PdOptions.MAX_MERGE_DELAY, "1s and 1440m");
         }
     }
 

@@ -47,7 +47,7 @@ public final class PdCommand extends DaemonCommand {
                     "Addresses of existing members. With an empty data directory, wait for 'flaredb pd member add' instead of creating a cluster.")
     private @Nullable String join;
 
-    @Mixin private StoreDownTimeOption storeDownTime;
+    @Mixin private SchedulingFlags scheduling;
 
     @Override
     protected void checkOptions() {
@@ -79,7 +79,7 @@ public final class PdCommand extends DaemonCommand {
                         address,
                         directory,
                         joinList,
-                        storeDownTime
+                        scheduling
                                 .applyTo(PdOptions.defaults())
                                 .withEnvironment(monitoredEnvironment(DescriptorBudget.Servers.PD)),
                         daemon::fail);

@@ -7,9 +7,9 @@ import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.InitialRegionsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
+import io.flaredb.cli.daemon.SchedulingFlags;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.daemon.StorageFlags;
-import io.flaredb.cli.daemon.StoreDownTimeOption;
 import io.flaredb.cli.daemon.WatchFlags;
 import io.flaredb.cli.node.InitClient;
 import io.flaredb.cli.node.InitCommand;
@@ -84,7 +84,7 @@ public final class DevCommand extends DaemonCommand {
     @Mixin private InitialRegionsOption initialRegions;
     @Mixin private ReplicationOptions replication;
 
-    @Mixin private StoreDownTimeOption storeDownTime;
+    @Mixin private SchedulingFlags scheduling;
 
     @Override
     protected void checkOptions() {
@@ -136,7 +136,7 @@ public final class DevCommand extends DaemonCommand {
                         pdAddress(address),
                         address,
                         options,
-                        storeDownTime.applyTo(PdOptions.defaults()).withEnvironment(environment),
+                        scheduling.applyTo(PdOptions.defaults()).withEnvironment(environment),
                         daemon::fail);
         printConsoleUrl(httpAddress());
         return started(
@@ -254,7 +254,7 @@ public final class DevCommand extends DaemonCommand {
         arguments.add("--replace"); // lets a user try the loss of a disk by deleting a directory
         arguments.addAll(storageFlags.arguments());
         arguments.addAll(watchFlags.arguments());
-        arguments.addAll(storeDownTime.arguments());
+        arguments.addAll(scheduling.arguments());
 
         arguments.addAll(replication.arguments());
         return arguments;

@@ -8,8 +8,8 @@ import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.DataLossOption;
 import io.flaredb.cli.daemon.LabelsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
+import io.flaredb.cli.daemon.SchedulingFlags;
 import io.flaredb.cli.daemon.StorageFlags;
-import io.flaredb.cli.daemon.StoreDownTimeOption;
 import io.flaredb.cli.daemon.WatchFlags;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
@@ -56,7 +56,7 @@ public final class NodeCommand extends DaemonCommand {
     private String join;
 
     @Mixin private LabelsOption labels;
-    @Mixin private StoreDownTimeOption storeDownTime;
+    @Mixin private SchedulingFlags scheduling;
     @Mixin private StorageFlags storageFlags;
     @Mixin private WatchFlags watchFlags;
     @Mixin private ReplicationOptions replication;
@@ -103,7 +103,7 @@ public final class NodeCommand extends DaemonCommand {
                         address,
                         joinList,
                         labels.applyTo(replication.applyTo(storeOptions)),
-                        storeDownTime.applyTo(PdOptions.defaults().withEnvironment(environment)),
+                        scheduling.applyTo(PdOptions.defaults().withEnvironment(environment)),
                         daemon::fail);
         return started(
                 "%s store %s cluster %s"

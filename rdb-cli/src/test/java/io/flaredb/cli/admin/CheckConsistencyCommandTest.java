@@ -118,6 +118,7 @@ class CheckConsistencyCommandTest {
                 0,
                 0,
                 0,
+                0,
                 RegionInfo.Health.UNKNOWN,
                 "",
                 RequestRates.ZERO);

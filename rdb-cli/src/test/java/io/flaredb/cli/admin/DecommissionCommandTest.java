@@ -49,6 +49,7 @@ class DecommissionCommandTest {
                         1,
                         0,
                         0,
+                        0,
                         health,
                         "",
                         RequestRates.ZERO);

@@ -146,9 +146,10 @@ class RpcAccessTest {
                     FlareKv/SnapshotStep FlareKv/TxnPrepare FlareKv/TxnFinish FlareKv/TxnStatus
                     Raft/Replicate Raft/Heartbeat Raft/FetchRegion PdRaft/Replicate PdRaft/Heartbeat
                     PdRaft/FetchRegion PlacementDriver/RegisterStore PlacementDriver/Bootstrap
-                    PlacementDriver/StoreHeartbeat PlacementDriver/RegionHeartbeat
+                    PlacementDriver/StoreHeartbeat PlacementDriver/RegionHeartbeat PlacementDriver/AllocateSplit
                     PlacementDriver/AllocatePeerId PdMembership/ProbeMember PdMembership/CreateMember
                     FlareRegion/CreateReplica FlareRegion/DestroyReplica FlareRegion/GetMembership
+                    FlareRegion/FlushReplica
                     FlareStore/GetReplicaStates FlareStore/GetLostStores AddressProbe/Identify
                     AddressProbe/CheckAddress ClusterInit/GetNodeInfo StoreCheckpoint/GetGeneration
                     PeerProbe/Ping

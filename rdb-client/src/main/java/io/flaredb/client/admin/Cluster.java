@@ -5,6 +5,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.RequestRejectedException;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Set;
@@ -120,6 +121,34 @@ public interface Cluster {
      * @throws RequestRejectedException if the cluster has too few usable stores for a higher number
      */
     void setReplicas(int replicas);
+
+    /**
+     * Sets the size above which a region is split. It overrides the servers' {@code
+     * --region-max-size}.
+     *
+     * @throws InvalidRequestException if the size is not between 64 KiB and 1 TiB
+     */
+    void setRegionMaxSize(long bytes);
+
+    /**
+     * Sets how long after a split a region is not merged automatically. It overrides the servers'
+     * {@code --region-merge-delay}.
+     *
+     * @throws InvalidRequestException if the delay is not between 1 second and 1 day
+     */
+    void setRegionMergeDelay(Duration delay);
+
+    /**
+     * Keeps all keys with a prefix in one region, so that a raw batch of such keys stays atomic.
+     * Idempotent.
+     *
+     * @throws InvalidRequestException if the keys already span regions, the prefix does not have 1
+     *     to 256 bytes, or 64 prefixes are protected
+     */
+    void protectPrefix(Bytes prefix);
+
+    /** Allows splits inside a prefix again. Does nothing if the prefix is not protected. */
+    void unprotectPrefix(Bytes prefix);
 
     /** Returns the schedulers in the order of their priority, starting with {@code repair}. */
     List<SchedulerInfo> schedulers();

@@ -12,7 +12,8 @@ import java.util.OptionalLong;
  * @param peerStoreIds the IDs of the stores that have a replica
  * @param leaderStoreId the ID of the leader's store, or empty if the region has no known leader
  * @param term the leader's Raft term, or 0 if it is unknown
- * @param approximateSizeBytes RocksDB's size estimate for both key spaces
+ * @param approximateSizeBytes an estimate for both key spaces
+ * @param approximateKeys an estimate of the number of keys in both key spaces
  * @param appliedIndex the last applied log index, as of the last heartbeat
  * @param health the state according to the last heartbeats, which are a few seconds old
  * @param problem why the region is under-replicated or unavailable; otherwise empty
@@ -26,6 +27,7 @@ public record RegionInfo(
         OptionalLong leaderStoreId,
         long term,
         long approximateSizeBytes,
+        long approximateKeys,
         long appliedIndex,
         Health health,
         String problem,

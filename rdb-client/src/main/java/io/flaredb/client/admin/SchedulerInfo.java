@@ -8,7 +8,8 @@ import java.util.OptionalLong;
 /**
  * One of the placement driver's schedulers, which repair and balance the cluster.
  *
- * @param name {@code repair}, {@code balance-replicas} or {@code balance-leaders}
+ * @param name {@code repair}, {@code split}, {@code merge}, {@code balance-replicas} or {@code
+ *     balance-leaders}
  * @param paused whether the scheduler starts no new steps
  * @param steps the first 256 steps in flight, ordered by region ID
  */
@@ -40,6 +41,8 @@ public record SchedulerInfo(String name, boolean paused, List<StepInfo> steps) {
         MOVE_REPLICA,
         REMOVE_REPLICA,
         TRANSFER_LEADER,
+        /** Merges the right neighbor into the region. */
+        MERGE,
         /** This version of the client does not recognize the kind. */
         UNKNOWN
     }

@@ -108,6 +108,7 @@ class RegionBrowserTest {
                 1,
                 0,
                 0,
+                0,
                 RegionInfo.Health.HEALTHY,
                 "",
                 RequestRates.ZERO);

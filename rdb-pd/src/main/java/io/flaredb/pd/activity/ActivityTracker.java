@@ -1,6 +1,7 @@
 package io.flaredb.pd.activity;
 
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.LatencyPercentiles;
 import io.flaredb.proto.pd.RangeTraffic;
@@ -94,10 +95,15 @@ public final class ActivityTracker {
 
     /** Returns the sum of the rates of a region's replicas, or empty if it is idle. */
     public Optional<TrafficRates> ratesOf(Region region) {
-        return region.getPeersList().stream()
-                .flatMap(peer -> windowOf(peer.getStoreId()).stream())
-                .flatMap(window -> window.ratesOf(region.getId()).stream())
-                .reduce(TrafficWindow::sum);
+        TrafficRates sum = null; // no streams, because this runs for every region heartbeat
+        for (Peer peer : region.getPeersList()) {
+            Optional<TrafficRates> rates =
+                    windowOf(peer.getStoreId()).flatMap(window -> window.ratesOf(region.getId()));
+            if (rates.isPresent()) {
+                sum = sum == null ? rates.get() : TrafficWindow.sum(sum, rates.get());
+            }
+        }
+        return Optional.ofNullable(sum);
     }
 
     /** Returns the oldest samples after a time, up to 200 and 1 MiB. */

@@ -23,6 +23,8 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.EventRecord;
@@ -34,6 +36,7 @@ import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreState;
@@ -103,6 +106,8 @@ public final class PlacementDriver implements AutoCloseable {
     private final TimestampRateLimiter timestampLimiter;
     private final RouteDisputes disputes;
     private final RouteUpdater routes;
+    private final RegionHeartbeatProcessor regionHeartbeats;
+    private final SplitPolicy splitPolicy;
     private final VersionUpgrade upgrade;
     private final RecoveryCoordinator recovery;
     private final MetricGroup metrics;
@@ -130,10 +135,12 @@ public final class PlacementDriver implements AutoCloseable {
         this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.activity = new ActivityTracker(environment.clock());
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
+        this.splitPolicy = new SplitPolicy(state, storeMonitor, options);
         this.steps =
                 new StepCoordinator(
                         state,
                         new TermHeartbeats(storeMonitor, regionStats),
+                        splitPolicy::settings,
                         this::allocatePeerId,
                         journal,
                         environment.clock(),
@@ -150,7 +157,14 @@ public final class PlacementDriver implements AutoCloseable {
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
         this.disputes = new RouteDisputes(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.routes =
-                new RouteUpdater(state, journal, environment.meterRegistry(), this::forgetRegion);
+                new RouteUpdater(
+                        state,
+                        journal,
+                        environment.meterRegistry(),
+                        steps::onSplit,
+                        this::forgetRegion);
+        this.regionHeartbeats =
+                new RegionHeartbeatProcessor(state, routes, disputes, regionStats, activity, steps);
         this.recovery =
                 new RecoveryCoordinator(
                         clusterId,
@@ -364,6 +378,8 @@ public final class PlacementDriver implements AutoCloseable {
                         .setLogPosition(store.stats().getLogPosition())
                         .setReplicas(after.config().getReplicas())
                         .setLifecycle(store.lifecycle())
+                        .setRegionSettings(splitPolicy.settings())
+                        .setAutoSplit(splitPolicy.splitsAutomatically())
                         .setClusterVersion(after.clusterVersion());
         AccessPolicy policy = state.policy();
         if (policy.getRevision() > request.getPolicyRevision()) {
@@ -436,32 +452,54 @@ public final class PlacementDriver implements AutoCloseable {
                 request.getLeader().getStoreId(),
                 request.getIncarnation(),
                 request.getRegion().getId(),
-                () -> acceptRegionHeartbeat(request));
+                () -> acceptRegionHeartbeats(List.of(request)).getFirst());
     }
 
-    private RegionHeartbeatResponse acceptRegionHeartbeat(RegionHeartbeatRequest request) {
+    /**
+     * Records several heartbeats. An invalid one gets a response with a rejection, and does not
+     * affect the others.
+     */
+    public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
+        RequestLimits.checkAtMost(
+                "the number of heartbeats", requests.size(), RequestLimits.MAX_REGION_HEARTBEATS);
+        try {
+            return acceptRegionHeartbeats(requests);
+        } catch (PlacementDriverException.InvalidRequest e) {
+            return requests.stream().map(this::acceptOrReject).toList();
+        }
+    }
+
+    private RegionHeartbeatResponse acceptOrReject(RegionHeartbeatRequest request) {
+        try {
+            return regionHeartbeat(request);
+        } catch (PlacementDriverException.InvalidRequest e) {
+            return RegionHeartbeatResponse.newBuilder()
+                    .setRejection(String.valueOf(e.getMessage()))
+                    .build();
+        }
+    }
+
+    private List<RegionHeartbeatResponse> acceptRegionHeartbeats(
+            List<RegionHeartbeatRequest> requests) {
+        for (RegionHeartbeatRequest request : requests) {
+            requireCluster(request.getClusterId());
+            requireIncarnation(
+                    requireStore(state.current(), request.getLeader().getStoreId()),
+                    request.getIncarnation());
+        }
+        return regionHeartbeats.process(requests);
+    }
+
+    /** Checks a split key and allocates the IDs of the new region. */
+    public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
         requireCluster(request.getClusterId());
-        RequestLimits.check(request);
-        requireIncarnation(
-                requireStore(state.current(), request.getLeader().getStoreId()),
-                request.getIncarnation());
-        routes.report(request.getRegion());
-        RegionHeartbeatHandler handler = new RegionHeartbeatHandler(request);
-        ClusterState after =
-                state.change(current -> handler.decide(current, disputes.overridesRoute(request)));
-        RegionRoute route = after.findRoute(request.getRegion());
-        if (route == null) {
-            return RegionHeartbeatResponse.getDefaultInstance();
-        }
-        if (handler.isFromLeader(route)) {
-            regionStats.update(request);
-        }
-        if (!handler.isCurrent(route)) {
-            disputes.dispute(request);
-            return RegionHeartbeatResponse.getDefaultInstance();
-        }
-        disputes.end(route.getRegion().getId());
-        return steps.onHeartbeat(request);
+        return splitPolicy.allocate(request);
+    }
+
+    /** Changes one of the settings for splits and merges. */
+    public void setRegionSetting(SetRegionSettingRequest request) {
+        requireCluster(request.getClusterId());
+        splitPolicy.set(request);
     }
 
     private void forgetRegion(long regionId) {

@@ -1,11 +1,13 @@
 package io.flaredb.pd.driver;
 
+import io.flaredb.pd.schedule.RegionLoad;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
+import io.flaredb.proto.pd.TrafficRates;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -28,8 +30,20 @@ final class RegionStatsCache {
      */
     private static final long LEADER_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(3);
 
+    /** The time constant of the average request rate. A short burst must not move a leader. */
+    private static final double RATE_SMOOTHING_NANOS = 30e9;
+
+    /** The estimates for the key range of one version of a region. */
+    private record Size(long version, long bytes, long keys) {
+        static final Size UNKNOWN = new Size(-1, 0, 0);
+    }
+
     private record LeaderReport(
-            long nanos, long appliedIndex, long sizeBytes, Set<Long> unresponsivePeerIds) {}
+            long nanos,
+            long appliedIndex,
+            Size size,
+            double requestRate,
+            Set<Long> unresponsivePeerIds) {}
 
     private record StoreReport(long nanos, boolean writable, Set<Long> leaderlessRegionIds) {}
 
@@ -51,17 +65,43 @@ final class RegionStatsCache {
     }
 
     /** Records a heartbeat from the region's current leader. */
-    void update(RegionHeartbeatRequest heartbeat) {
+    void update(RegionHeartbeatRequest heartbeat, TrafficRates rates) {
+        LeaderReport last = byRegion.get(heartbeat.getRegion().getId());
+        Size size = last == null ? Size.UNKNOWN : last.size();
+        if (!heartbeat.getSizeUnknown()) {
+            size =
+                    new Size(
+                            heartbeat.getRegion().getEpoch().getVersion(),
+                            heartbeat.getApproximateSizeBytes(),
+                            heartbeat.getApproximateKeys());
+        }
         byRegion.put(
                 heartbeat.getRegion().getId(),
                 new LeaderReport(
                         nanoClock.getAsLong(),
                         heartbeat.getAppliedIndex(),
-                        heartbeat.getApproximateSizeBytes(),
+                        size,
+                        last == null ? 0 : averageRate(last, rates),
                         heartbeat.getRegion().getPeersList().stream()
                                 .map(Peer::getId)
                                 .filter(heartbeat.getUnresponsivePeerIdsList()::contains)
                                 .collect(Collectors.toUnmodifiableSet())));
+    }
+
+    private double averageRate(LeaderReport last, TrafficRates rates) {
+        double kept = Math.exp((last.nanos() - nanoClock.getAsLong()) / RATE_SMOOTHING_NANOS);
+        return kept * last.requestRate()
+                + (1 - kept) * (rates.getReadsPerSecond() + rates.getWritesPerSecond());
+    }
+
+    RegionLoad loadOf(Region region) {
+        LeaderReport report = byRegion.get(region.getId());
+        return report == null
+                ? new RegionLoad(0, false, 0)
+                : new RegionLoad(
+                        report.size().bytes(),
+                        report.size().version() == region.getEpoch().getVersion(),
+                        Math.round(report.requestRate()));
     }
 
     void forget(long regionId) {
@@ -106,7 +146,8 @@ final class RegionStatsCache {
         LeaderReport report = byRegion.get(route.getRegion().getId());
         if (report != null) {
             route.setAppliedIndex(report.appliedIndex())
-                    .setApproximateSizeBytes(report.sizeBytes());
+                    .setApproximateSizeBytes(report.size().bytes())
+                    .setApproximateKeys(report.size().keys());
         }
         if (isLeaderless(route, report)) {
             route.clearLeader()

@@ -19,6 +19,7 @@ final class RequestLimits {
     static final int MAX_ADDRESS_LENGTH = 260;
 
     static final int MAX_STORES = 4_096;
+    static final int MAX_REGION_HEARTBEATS = 128;
 
     /** Terms, indexes, log positions and sizes never come close to this value. */
     private static final long MAX_COUNTER = 1L << 62;
@@ -79,6 +80,7 @@ final class RequestLimits {
                 "the length of step_error",
                 heartbeat.getStepError().length(),
                 MAX_STEP_ERROR_LENGTH);
+        checkAtMost("approximate_keys", heartbeat.getApproximateKeys(), MAX_COUNTER);
         checkAtMost("applied_index", heartbeat.getAppliedIndex(), MAX_COUNTER);
         checkAtMost("approximate_size_bytes", heartbeat.getApproximateSizeBytes(), MAX_COUNTER);
     }

@@ -20,6 +20,7 @@ final class RouteUpdater {
     private final RangeChangeAssembler assembler = new RangeChangeAssembler();
     private final MetadataStore metadata;
     private final EventJournal journal;
+    private final LongConsumer onSplit;
     private final LongConsumer onMergedAway;
     private final Counter splits;
     private final Counter merges;
@@ -28,7 +29,9 @@ final class RouteUpdater {
             MetadataStore metadata,
             EventJournal journal,
             MeterRegistry metrics,
+            LongConsumer onSplit,
             LongConsumer onMergedAway) {
+        this.onSplit = onSplit;
         this.metadata = metadata;
         this.journal = journal;
         this.onMergedAway = onMergedAway;
@@ -59,6 +62,8 @@ final class RouteUpdater {
                 before,
                 (child, parent) -> {
                     splits.increment();
+                    onSplit.accept(parent);
+                    onSplit.accept(child);
                     journal.regionSplit(parent, child);
                 });
         forEachMissing(

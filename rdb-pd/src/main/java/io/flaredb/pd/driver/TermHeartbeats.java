@@ -1,7 +1,11 @@
 package io.flaredb.pd.driver;
 
 import io.flaredb.pd.execution.HeartbeatView;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.schedule.RegionLoad;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.StoreState;
+import io.flaredb.proto.pd.StoreStats;
 import java.util.Set;
 
 /** Gives the schedulers access to the store and region heartbeats of the current term. */
@@ -19,5 +23,15 @@ record TermHeartbeats(StoreMonitor stores, RegionStatsCache regions) implements 
     @Override
     public Set<Long> unresponsivePeerIds(long regionId) {
         return regions.unresponsivePeerIds(regionId);
+    }
+
+    @Override
+    public RegionLoad loadOf(Region region) {
+        return regions.loadOf(region);
+    }
+
+    @Override
+    public StoreStats statsOf(StoreRecord store) {
+        return stores.withLatestHeartbeat(store).stats();
     }
 }

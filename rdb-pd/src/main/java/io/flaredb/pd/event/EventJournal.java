@@ -109,8 +109,12 @@ public final class EventJournal {
                     case STEP_KIND_MOVE_REPLICA ->
                             "moving a replica from " + source + " to " + target;
                     case STEP_KIND_REMOVE_REPLICA -> "removing the replica on " + source;
-                    // A leadership transfer appears as an election.
-                    case STEP_KIND_TRANSFER_LEADER, STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> null;
+                    // A leadership transfer appears as an election, and a merge has its own event.
+                    case STEP_KIND_TRANSFER_LEADER,
+                            STEP_KIND_MERGE,
+                            STEP_KIND_UNSPECIFIED,
+                            UNRECOGNIZED ->
+                            null;
                 };
         if (action != null) {
             topic.add(
@@ -132,7 +136,7 @@ public final class EventJournal {
     public synchronized void observe(ClusterState state) {
         addMissing(state.members(), observed.members(), " has been added");
         addMissing(observed.members(), state.members(), " has been removed");
-        if (state.regions() != observed.regions()) { // every change copies the map
+        if (state.regions() != observed.regions()) { // every change creates a new table
             state.regions().values().forEach(this::observeLeader);
         }
         observed = state;

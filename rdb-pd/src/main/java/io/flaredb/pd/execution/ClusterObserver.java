@@ -3,6 +3,7 @@ package io.flaredb.pd.execution;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.ClusterView;
+import io.flaredb.pd.schedule.DiskUsage;
 import io.flaredb.pd.schedule.RegionView;
 import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.pd.schedule.StepLimits;
@@ -10,23 +11,42 @@ import io.flaredb.pd.schedule.StoreView;
 import io.flaredb.pd.schedule.StoreView.Liveness;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.RegionSettings;
+import io.flaredb.proto.pd.StoreStats;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /** Combines the metadata and the heartbeats into the input of the schedulers. Thread-safe. */
 final class ClusterObserver {
     private final HeartbeatView heartbeats;
     private final StoreStability stability;
+    private final MergeTimer mergeTimer;
+    private final Supplier<RegionSettings> regionSettings;
     private final LongSupplier nanoClock;
     private final long termStartNanos;
 
-    ClusterObserver(HeartbeatView heartbeats, StoreStability stability, LongSupplier nanoClock) {
+    ClusterObserver(
+            HeartbeatView heartbeats,
+            StoreStability stability,
+            MergeTimer mergeTimer,
+            Supplier<RegionSettings> regionSettings,
+            LongSupplier nanoClock) {
+        this.mergeTimer = mergeTimer;
+        this.regionSettings = regionSettings;
         this.heartbeats = heartbeats;
         this.stability = stability;
         this.nanoClock = nanoClock;
         this.termStartNanos = nanoClock.getAsLong();
+    }
+
+    RegionSettings regionSettings() {
+        return regionSettings.get();
     }
 
     /** Returns whether the term is so new that healthy stores may not have reported yet. */
@@ -39,7 +59,7 @@ final class ClusterObserver {
         boolean isWarmingUp = isWarmingUp();
         return new ClusterView(
                 stores(state),
-                state.regions().values().stream().map(this::region).toList(),
+                regions(state),
                 state.steps().values().stream()
                         .filter(step -> isWarmingUp || heartbeats.hasLeader(step.getRegionId()))
                         .filter(StepMapper::isKnown)
@@ -50,7 +70,8 @@ final class ClusterObserver {
                 state.config().getPausedSchedulersList().stream()
                         .flatMap(name -> SchedulerKind.ofLabel(name).stream())
                         .collect(Collectors.toSet()),
-                StepLimits.DEFAULT);
+                StepLimits.DEFAULT,
+                regionSettings().getMaxSizeBytes());
     }
 
     /** Returns the stores that {@linkplain #mayBeUp may be up}, as if they were. */
@@ -79,6 +100,7 @@ final class ClusterObserver {
         if (store == null) {
             return new StoreView(id, Liveness.DOWN, "", false, false, 0, false);
         }
+        StoreStats stats = heartbeats.statsOf(store);
         StoreRecord successor = state.successorOf(id);
         return new StoreView(
                 id,
@@ -92,7 +114,8 @@ final class ClusterObserver {
                 !store.hasStats() || store.stats().getWritable(),
                 !store.isActive(),
                 successor == null ? 0 : successor.id(),
-                !stability.isStable(id));
+                !stability.isStable(id),
+                new DiskUsage(stats.getCapacityBytes(), stats.getAvailableBytes()));
     }
 
     /** Returns whether a store is up, or may be up without having reported in this term yet. */
@@ -103,17 +126,36 @@ final class ClusterObserver {
                         && isWarmingUp());
     }
 
-    private RegionView region(RegionRoute route) {
+    private List<RegionView> regions(ClusterState state) {
+        Duration mergeDelay = Duration.ofMillis(regionSettings().getMergeDelayMs());
+        List<RegionView> regions = new ArrayList<>(state.regions().size());
+        boolean leftMayMerge = false;
+        for (RegionRoute route : state.regions().values()) {
+            boolean mayMerge = mergeTimer.mayMerge(route.getRegion().getId(), mergeDelay);
+            regions.add(
+                    region(route, leftMayMerge && mayMerge && route.getRegion().getAutoMerge()));
+            leftMayMerge = mayMerge;
+        }
+        return regions;
+    }
+
+    private RegionView region(RegionRoute route, boolean mayJoinLeft) {
         long id = route.getRegion().getId();
-        List<Peer> peers = route.getRegion().getPeersList();
-        Set<Long> unresponsive = heartbeats.unresponsivePeerIds(id);
+        Set<Long> unresponsivePeers = heartbeats.unresponsivePeerIds(id);
+        List<Long> stores = new ArrayList<>();
+        Set<Long> unresponsive = new HashSet<>();
+        for (Peer peer : route.getRegion().getPeersList()) {
+            stores.add(peer.getStoreId());
+            if (unresponsivePeers.contains(peer.getId())) {
+                unresponsive.add(peer.getStoreId());
+            }
+        }
         return new RegionView(
                 id,
-                peers.stream().map(Peer::getStoreId).toList(),
+                stores,
                 heartbeats.hasLeader(id) ? route.getLeader().getStoreId() : 0,
-                peers.stream()
-                        .filter(peer -> unresponsive.contains(peer.getId()))
-                        .map(Peer::getStoreId)
-                        .collect(Collectors.toSet()));
+                unresponsive,
+                heartbeats.loadOf(route.getRegion()),
+                mayJoinLeft);
     }
 }

@@ -50,6 +50,7 @@ public final class SchedulingAdmin {
     public GetConfigResponse config() {
         return GetConfigResponse.newBuilder()
                 .setConfig(metadata.current().config())
+                .setRegionSettings(coordinator.observer().regionSettings())
                 .setClusterVersion(metadata.current().clusterVersion())
                 .setMaxStoreDownTimeMs(maxStoreDownTime.toMillis())
                 .build();

@@ -109,6 +109,8 @@ final class SchedulingRound {
                     case STEP_KIND_REMOVE_REPLICA -> "remove the replica on " + source;
                     case STEP_KIND_TRANSFER_LEADER ->
                             "transfer leadership from " + source + " to " + target;
+                    case STEP_KIND_MERGE ->
+                            "absorb region " + Long.toUnsignedString(step.getSourceRegionId());
                     case STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> "unknown step";
                 };
         return "region %s: %s (%s)"

@@ -23,4 +23,7 @@ sealed interface StepAction {
 
     /** The region's leader transfers its leadership. */
     record Transfer(Peer to) implements StepAction {}
+
+    /** The region's leader merges the right neighbor into the region. */
+    record Absorb(long sourceRegionId) implements StepAction {}
 }

@@ -9,8 +9,10 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.ScheduledStep;
+import io.flaredb.proto.pd.StepKind;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.micrometer.core.instrument.Counter;
@@ -23,6 +25,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -40,6 +43,9 @@ public final class StepCoordinator {
 
     private static final Duration ROUND_INTERVAL = Duration.ofSeconds(1);
 
+    /** A round takes linear time, and must leave most of the thread to the heartbeats. */
+    private static final Duration PAUSE_PER_THOUSAND_REGIONS = Duration.ofMillis(30);
+
     private static final String FINISHED = "finished";
     private static final String ABANDONED = "abandoned";
 
@@ -53,6 +59,7 @@ public final class StepCoordinator {
     private final LongSupplier newPeerIds;
     private final StoreStability stability;
     private final ClusterObserver observer;
+    private final MergeTimer mergeTimer;
     private final Map<Long, Attempts> attempts = new ConcurrentHashMap<>(); // by region ID
     private final Map<Long, Long> leaderStores = new HashMap<>(); // by region ID; guarded by this
     private long lastRoundNanos; // guarded by this
@@ -66,6 +73,7 @@ public final class StepCoordinator {
     public StepCoordinator(
             MetadataStore metadata,
             HeartbeatView heartbeats,
+            Supplier<RegionSettings> regionSettings,
             LongSupplier newPeerIds,
             EventJournal events,
             TimeSource clock,
@@ -74,9 +82,13 @@ public final class StepCoordinator {
         this.metadata = metadata;
         this.events = events;
         this.clock = clock;
+        this.lastRoundNanos = clock.nanoTime();
         this.newPeerIds = newPeerIds;
         this.stability = new StoreStability(clock::nanoTime);
-        this.observer = new ClusterObserver(heartbeats, stability, clock::nanoTime);
+        this.mergeTimer = new MergeTimer(clock::nanoTime);
+        this.observer =
+                new ClusterObserver(
+                        heartbeats, stability, mergeTimer, regionSettings, clock::nanoTime);
         for (SchedulerKind kind :
                 SchedulerKind.values()) { // rate() misses the first increment of a new series
             var _ = endedSteps(kind.label(), FINISHED);
@@ -108,6 +120,12 @@ public final class StepCoordinator {
     public synchronized void forget(long regionId) {
         attempts.remove(regionId);
         leaderStores.remove(regionId);
+        mergeTimer.forget(regionId);
+    }
+
+    /** Delays the merge of one part of a split. */
+    public void onSplit(long regionId) {
+        mergeTimer.onSplit(regionId);
     }
 
     /** Returns the last error that a region's leader reported for its step, or an empty string. */
@@ -129,7 +147,7 @@ public final class StepCoordinator {
             stability.lostLeadership(previous);
         }
         RegionHeartbeatResponse response = advance(heartbeat);
-        if (!roundRequested && clock.nanoTime() - lastRoundNanos < ROUND_INTERVAL.toNanos()) {
+        if (!isRoundDue()) {
             return response;
         }
         roundRequested = false;
@@ -142,6 +160,13 @@ public final class StepCoordinator {
                 .filter(step -> !before.containsKey(step.getRegionId()))
                 .forEach(events::stepStarted);
         return hadStep ? response : advance(heartbeat.toBuilder().clearStepError().build());
+    }
+
+    private boolean isRoundDue() {
+        long elapsedNanos = clock.nanoTime() - lastRoundNanos;
+        long thousands = metadata.current().regions().size() / 1_000;
+        return (roundRequested || elapsedNanos >= ROUND_INTERVAL.toNanos())
+                && elapsedNanos >= thousands * PAUSE_PER_THOUSAND_REGIONS.toNanos();
     }
 
     private RegionHeartbeatResponse advance(RegionHeartbeatRequest heartbeat) {
@@ -162,6 +187,9 @@ public final class StepCoordinator {
             case StepAction.Finish _ -> {
                 end(step, "finished");
                 events.stepFinished(step);
+                if (step.getKind() == StepKind.STEP_KIND_MERGE) {
+                    mergeTimer.forget(regionId);
+                }
                 endedSteps(step.getScheduler(), FINISHED).increment();
                 requestRound();
             }
@@ -173,14 +201,17 @@ public final class StepCoordinator {
             case StepAction.ChangePeers change ->
                     response.setReplace(instruction(change, made.epoch()));
             case StepAction.Transfer(Peer to) -> response.setTransferLeaderTo(to);
+            case StepAction.Absorb(long sourceId) -> response.setMergeRegionId(sourceId);
         }
-        if (response.hasReplace() || response.hasTransferLeaderTo()) {
+        if (response.hasReplace()
+                || response.hasTransferLeaderTo()
+                || response.getMergeRegionId() != 0) {
             attempts.put(regionId, new Attempts(made.epoch(), made.count() + 1, made.lastError()));
         }
         return response.build();
     }
 
-    /** Records the reported error. A new epoch means progress, and resets the count. */
+    /** Records the reported error. New peers mean progress, and reset the count. */
     private Attempts recordOutcome(RegionHeartbeatRequest heartbeat) {
         RegionEpoch epoch = heartbeat.getRegion().getEpoch();
         String error = heartbeat.getStepError().replaceAll("\\p{Cntrl}", " ");
@@ -188,7 +219,7 @@ public final class StepCoordinator {
                 heartbeat.getRegion().getId(),
                 new Attempts(epoch, 0, error),
                 (known, fresh) ->
-                        known.epoch().equals(epoch)
+                        known.epoch().getConfVersion() == epoch.getConfVersion()
                                 ? new Attempts(
                                         epoch,
                                         known.count(),
@@ -213,6 +244,9 @@ public final class StepCoordinator {
     }
 
     private void abandon(ScheduledStep step, String reason, String lastError) {
+        if (step.getScheduler().equals(SchedulerKind.MERGE.label())) {
+            mergeTimer.onFailure(step.getRegionId());
+        }
         if (lastError.isEmpty()) {
             end(step, "abandoned because " + reason);
             return;

@@ -12,6 +12,7 @@ import io.flaredb.pd.schedule.StoreView;
 import io.flaredb.pd.schedule.StoreView.Liveness;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
+import io.flaredb.proto.pd.RegionRoute;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -38,7 +39,22 @@ record StepEvaluator(
             case Step.MoveReplica move -> moveReplica(move);
             case Step.RemoveReplica remove -> removeReplica(remove.from());
             case Step.TransferLeader transfer -> transferLeader(transfer);
+            case Step.Merge merge -> merge(merge);
         };
+    }
+
+    /** There is only one attempt, because the source serves no requests during a merge. */
+    private StepAction merge(Step.Merge step) {
+        RegionRoute source = state.regions().find(step.sourceRegionId());
+        if (source == null) {
+            return new Finish();
+        }
+        if (!source.getRegion().getStartKey().equals(heartbeat.getRegion().getEndKey())) {
+            return new Abandon("the regions are no longer neighbors");
+        }
+        return attempts > 0
+                ? new Abandon("the merge has failed")
+                : new StepAction.Absorb(step.sourceRegionId());
     }
 
     private StepAction addReplica(Step.AddReplica step) {

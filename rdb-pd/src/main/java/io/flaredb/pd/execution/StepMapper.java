@@ -17,6 +17,9 @@ final class StepMapper {
                             of(StepKind.STEP_KIND_MOVE_REPLICA, move.from(), move.to());
                     case Step.RemoveReplica remove ->
                             of(StepKind.STEP_KIND_REMOVE_REPLICA, remove.from(), 0);
+                    case Step.Merge merge ->
+                            of(StepKind.STEP_KIND_MERGE, 0, 0)
+                                    .setSourceRegionId(merge.sourceRegionId());
                     case Step.TransferLeader transfer ->
                             of(StepKind.STEP_KIND_TRANSFER_LEADER, transfer.from(), transfer.to());
                 };
@@ -51,6 +54,7 @@ final class StepMapper {
             case STEP_KIND_MOVE_REPLICA -> new Step.MoveReplica(scheduler, region, from, to);
             case STEP_KIND_REMOVE_REPLICA -> new Step.RemoveReplica(scheduler, region, from);
             case STEP_KIND_TRANSFER_LEADER -> new Step.TransferLeader(scheduler, region, from, to);
+            case STEP_KIND_MERGE -> new Step.Merge(scheduler, region, step.getSourceRegionId());
             case STEP_KIND_UNSPECIFIED, UNRECOGNIZED ->
                     throw new IllegalArgumentException("unknown step kind " + step.getKindValue());
         };

@@ -20,8 +20,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * An immutable snapshot of the placement driver's store and region metadata.
  *
- * <p>Each change copies the affected map. This is cheap enough for hundreds of stores and thousands
- * of regions, and readers need no lock.
+ * <p>Readers need no lock. A change copies the affected map, except for the routes, which share
+ * their structure.
  *
  * @param nextStoreId the next store ID to allocate, unsigned
  * @param nextPeerId the next peer ID to allocate, unsigned; greater than every peer ID ever used
@@ -37,7 +37,7 @@ public record ClusterState(
         long nextStoreId,
         long nextPeerId,
         NavigableMap<Long, StoreRecord> stores,
-        NavigableMap<Bytes, RegionRoute> regions,
+        RouteTable regions,
         ClusterConfig config,
         NavigableMap<Long, ScheduledStep> steps,
         MemberList members,
@@ -54,7 +54,7 @@ public record ClusterState(
                 nextStoreId,
                 nextPeerId,
                 stores,
-                regions,
+                RouteTable.of(regions.values()),
                 ClusterConfig.getDefaultInstance(),
                 new TreeMap<>(Long::compareUnsigned),
                 MemberList.EMPTY,
@@ -75,17 +75,9 @@ public record ClusterState(
         return first(stores.values().stream().filter(store -> store.address().equals(address)));
     }
 
-    /**
-     * Returns the stored route with this region's ID. Avoids a linear search if the start key is
-     * unchanged.
-     */
+    /** Returns the stored route with this region's ID. */
     public @Nullable RegionRoute findRoute(Region region) {
-        RegionRoute atStartKey = regions.get(rangeOf(region).startInclusive());
-        return atStartKey != null && atStartKey.getRegion().getId() == region.getId()
-                ? atStartKey
-                : first(
-                        regions.values().stream()
-                                .filter(route -> route.getRegion().getId() == region.getId()));
+        return regions.find(region.getId());
     }
 
     /** Returns whether this ID was allocated to a store that has since been removed. */
@@ -120,10 +112,8 @@ public record ClusterState(
     }
 
     public @Nullable RegionRoute regionOf(Bytes key) {
-        var entry = regions.floorEntry(key);
-        return entry != null && rangeOf(entry.getValue().getRegion()).contains(key)
-                ? entry.getValue()
-                : null;
+        RegionRoute floor = regions.floor(key);
+        return floor != null && rangeOf(floor.getRegion()).contains(key) ? floor : null;
     }
 
     /** Returns the regions that overlap the range, in key order. */
@@ -131,10 +121,7 @@ public record ClusterState(
         if (range.isEmpty()) {
             return Stream.empty();
         }
-        Bytes from = regions.floorKey(range.startInclusive());
-        Collection<RegionRoute> candidates =
-                (from == null ? regions : regions.tailMap(from, true)).values();
-        return candidates.stream()
+        return regions.from(range.startInclusive())
                 .dropWhile(route -> rangeOf(route.getRegion()).intersect(range).isEmpty())
                 .takeWhile(route -> !rangeOf(route.getRegion()).intersect(range).isEmpty());
     }
@@ -172,12 +159,7 @@ public record ClusterState(
     }
 
     public ClusterState withRegion(RegionRoute route) {
-        NavigableMap<Bytes, RegionRoute> changed = new TreeMap<>(regions);
-        RegionRoute before = findRoute(route.getRegion());
-        if (before != null) {
-            changed.remove(startOf(before));
-        }
-        changed.put(startOf(route), route);
+        RouteTable changed = regions.with(route);
         return new ClusterState(
                 nextStoreId,
                 nextPeerIdAfter(nextPeerId, List.of(route)),
@@ -191,8 +173,7 @@ public record ClusterState(
     }
 
     public ClusterState withoutRegion(RegionRoute route) {
-        NavigableMap<Bytes, RegionRoute> changed = new TreeMap<>(regions);
-        changed.remove(startOf(route));
+        RouteTable changed = regions.without(route.getRegion().getId());
         return new ClusterState(
                 nextStoreId,
                 nextPeerId,
@@ -206,8 +187,7 @@ public record ClusterState(
     }
 
     public ClusterState withInitialRegions(List<RegionRoute> routes) {
-        NavigableMap<Bytes, RegionRoute> first = new TreeMap<>();
-        routes.forEach(route -> first.put(startOf(route), route));
+        RouteTable first = RouteTable.of(routes);
         return new ClusterState(
                 nextStoreId,
                 nextPeerIdAfter(nextPeerId, routes),

@@ -237,7 +237,7 @@ public final class MetadataCodec {
      */
     public static final class StateBuilder {
         private final NavigableMap<Long, StoreRecord> stores = new TreeMap<>(Long::compareUnsigned);
-        private final Map<Bytes, RegionRoute> routesByEntryKey = new TreeMap<>();
+        private RouteTable regions = RouteTable.EMPTY;
         private final NavigableMap<Long, ScheduledStep> steps =
                 new TreeMap<>(Long::compareUnsigned);
         private ClusterConfig config = ClusterConfig.getDefaultInstance();
@@ -301,9 +301,11 @@ public final class MetadataCodec {
                         new MemberList(
                                 nextId, GetClusterInfoResponse.parseFrom(in).getMembersList());
             } else if (startsWith(key, REGION) && value.isEmpty()) {
-                routesByEntryKey.remove(key);
+                regions = regions.without(idIn(key));
             } else if (startsWith(key, REGION)) {
-                routesByEntryKey.put(key, RegionRoute.parseFrom(value.unsafeArray()));
+                RegionRoute route = RegionRoute.parseFrom(value.unsafeArray());
+                regions = regions.with(route);
+                nextPeerId = ClusterState.nextPeerIdAfter(nextPeerId, List.of(route));
             } else if (startsWith(key, STORE) && value.isEmpty()) {
                 stores.remove(idIn(key));
             } else if (startsWith(key, STORE) && value.size() >= UuidBytes.LENGTH) {
@@ -332,13 +334,10 @@ public final class MetadataCodec {
 
         /** Returns a copy of the state, which later entries do not change. */
         public ClusterState build() {
-            NavigableMap<Bytes, RegionRoute> regions = new TreeMap<>();
-            for (RegionRoute route : routesByEntryKey.values()) {
-                regions.put(ClusterState.startOf(route), route);
-            }
+
             return new ClusterState(
                     nextStoreId,
-                    ClusterState.nextPeerIdAfter(nextPeerId, regions.values()),
+                    nextPeerId,
                     new TreeMap<>(stores),
                     regions,
                     config.getReplicas() == 0
@@ -352,10 +351,10 @@ public final class MetadataCodec {
 
         /** Returns the median replica count, or 0 if there are no regions. */
         private int usualReplicaCount() {
-            return routesByEntryKey.values().stream()
+            return regions.values().stream()
                     .mapToInt(route -> route.getRegion().getPeersCount())
                     .sorted()
-                    .skip(routesByEntryKey.size() / 2)
+                    .skip(regions.size() / 2)
                     .findFirst()
                     .orElse(0);
         }

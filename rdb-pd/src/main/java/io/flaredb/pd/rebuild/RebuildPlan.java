@@ -10,7 +10,6 @@ import io.flaredb.pd.metadata.RecoveryState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.proto.auth.AccessPolicy;
-import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -57,11 +56,6 @@ final class RebuildPlan {
     private static final long STORE_ID_MARGIN = 10_000;
     private static final long PEER_ID_MARGIN = 1_000_000;
 
-    /**
-     * Each generation has its own range of IDs for the regions that stand for missing key ranges.
-     */
-    private static final long REGION_IDS_PER_GENERATION = 1_000_000;
-
     private static final Comparator<PdCheckpoint> BY_AGE =
             Comparator.comparingLong(PdCheckpoint::getGeneration)
                     .thenComparingLong(PdCheckpoint::getNextStoreId)
@@ -76,7 +70,7 @@ final class RebuildPlan {
     private final RecoveryState recovery;
     private final PdCheckpoint checkpoint;
     private long nextPeerId;
-    private long nextRegionId;
+
     private int regionsWithoutData;
 
     /**
@@ -97,7 +91,11 @@ final class RebuildPlan {
         checkNoStoreIsRolledBack();
         newest = newestCheckpoint(storeReports);
         long generation = newest.getGeneration() + 1;
-        List<Region> reported = newestDescriptors();
+        List<Region> reported =
+                DescriptorResolver.resolve(
+                        storeReports.stream()
+                                .flatMap(report -> report.getRegionsList().stream())
+                                .toList());
         collectStores(reported);
         checkAllStoresAreAccountedFor(lost);
         // No version base is needed, because the new timestamps are above all earlier bases.
@@ -111,11 +109,7 @@ final class RebuildPlan {
                         .orElse(0);
         nextPeerId =
                 Math.max(highestPeerId + 1, highest(PdCheckpoint::getNextPeerId)) + PEER_ID_MARGIN;
-        nextRegionId =
-                Math.max(
-                                generation * REGION_IDS_PER_GENERATION,
-                                reported.stream().mapToLong(Region::getId).max().orElse(0))
-                        + 1;
+
         coverKeySpace(reported);
         checkpoint =
                 newest.toBuilder()
@@ -203,21 +197,6 @@ final class RebuildPlan {
                 .map(StoreReport::getCheckpoint)
                 .mapToLong(counter)
                 .reduce(0, UnsignedLongs::max);
-    }
-
-    /** Returns the newest descriptor of each region, in key order. */
-    private List<Region> newestDescriptors() {
-        Map<Long, Region> byId = new HashMap<>();
-        for (StoreReport report : reports.values()) {
-            report.getRegionsList()
-                    .forEach(region -> byId.merge(region.getId(), region, RegionEpochs::newest));
-        }
-        return byId.values().stream()
-                .sorted(
-                        Comparator.comparing(
-                                Region::getStartKey,
-                                ByteString.unsignedLexicographicalComparator()))
-                .toList();
     }
 
     /**
@@ -334,7 +313,7 @@ final class RebuildPlan {
         long lostStore = lostStoreIds().stream().findFirst().orElseGet(this::anyRemovedStore);
         regions.add(
                 Region.newBuilder()
-                        .setId(nextRegionId++)
+                        .setId(nextPeerId++)
                         .setStartKey(start)
                         .setEndKey(end)
                         .setEpoch(RegionEpoch.newBuilder().setVersion(1).setConfVersion(1))

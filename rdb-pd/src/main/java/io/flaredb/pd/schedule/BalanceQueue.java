@@ -7,38 +7,43 @@ import java.util.PriorityQueue;
 import java.util.function.BiPredicate;
 import java.util.function.Function;
 import java.util.function.Predicate;
-import java.util.function.ToIntFunction;
+import java.util.function.ToLongFunction;
 
 /** The loop that both balancers share: it always takes the next step from the most loaded store. */
 final class BalanceQueue {
-    /** A step between two stores whose counts differ by less would only swap the two counts. */
-    static final int MIN_DIFFERENCE = 2;
 
-    private record Source(StoreLoad store, int load, Iterator<RegionPlacement> regions) {}
+    private record Source(StoreLoad store, long load, Iterator<RegionPlacement> regions) {}
 
     private BalanceQueue() {}
 
     /**
+     * Tests whether moving a load reduces the difference between two stores by more than that load.
+     */
+    static boolean isWorthMoving(long load, long difference) {
+        return difference > load + load / 2;
+    }
+
+    /**
      * Offers each region of each store at most once.
      *
-     * @param load the count to balance
+     * @param load the quantity to balance
      * @param regions the regions that a store could give up, in the order of preference
      * @param canGive whether it is worth searching a store for another step
      * @param tryStep plans a step that takes the region from the store, or returns false
      */
     static void run(
             Collection<StoreLoad> stores,
-            ToIntFunction<StoreLoad> load,
+            ToLongFunction<StoreLoad> load,
             Function<StoreLoad, Iterator<RegionPlacement>> regions,
             Predicate<StoreLoad> canGive,
             BiPredicate<StoreLoad, RegionPlacement> tryStep) {
         var queue =
                 new PriorityQueue<>(
-                        Comparator.comparingInt(Source::load)
+                        Comparator.comparingLong(Source::load)
                                 .reversed()
                                 .thenComparingLong(source -> source.store().id()));
         for (StoreLoad store : stores) {
-            queue.add(new Source(store, load.applyAsInt(store), regions.apply(store)));
+            queue.add(new Source(store, load.applyAsLong(store), regions.apply(store)));
         }
         for (Source source = queue.poll(); source != null; source = queue.poll()) {
             StoreLoad store = source.store();
@@ -47,7 +52,7 @@ final class BalanceQueue {
             }
             while (source.regions().hasNext()) {
                 if (tryStep.test(store, source.regions().next())) {
-                    queue.add(new Source(store, load.applyAsInt(store), source.regions()));
+                    queue.add(new Source(store, load.applyAsLong(store), source.regions()));
                     break;
                 }
             }

@@ -7,15 +7,31 @@ import org.jspecify.annotations.Nullable;
 final class RegionPlacement {
     final RegionView view;
     final List<StoreLoad> stores;
+
+    /** The size, but at least a minimum, so that empty regions are spread too. */
+    final long weight;
+
     boolean hasStep;
 
-    RegionPlacement(RegionView view, List<StoreLoad> stores) {
+    /** Whether the region waits for a merge, so that balancing must not move its replicas. */
+    boolean awaitsMerge;
+
+    RegionPlacement(RegionView view, List<StoreLoad> stores, long minWeight) {
+        this.weight = Math.max(minWeight, view.load().sizeBytes());
         this.view = view;
         this.stores = stores;
     }
 
     long id() {
         return view.id();
+    }
+
+    long sizeBytes() {
+        return view.load().sizeBytes();
+    }
+
+    long hotRate() {
+        return view.load().hotRate();
     }
 
     boolean isLedBy(StoreLoad store) {

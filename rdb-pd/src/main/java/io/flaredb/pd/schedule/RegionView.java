@@ -10,10 +10,22 @@ import java.util.Set;
  * @param stores the stores that have a replica
  * @param leader the leader's store, or 0 if no leader has reported recently
  * @param unresponsive the stores whose replica does not respond to the leader
+ * @param mayJoinLeft whether the region may be merged into the preceding one if both are small
  */
-public record RegionView(long id, List<Long> stores, long leader, Set<Long> unresponsive) {
+public record RegionView(
+        long id,
+        List<Long> stores,
+        long leader,
+        Set<Long> unresponsive,
+        RegionLoad load,
+        boolean mayJoinLeft) {
     public RegionView {
         stores = List.copyOf(stores);
         unresponsive = Set.copyOf(unresponsive);
+    }
+
+    /** Creates the view of an empty, idle region that is not merged. */
+    RegionView(long id, List<Long> stores, long leader, Set<Long> unresponsive) {
+        this(id, stores, leader, unresponsive, new RegionLoad(0, true, 0), false);
     }
 }

@@ -179,7 +179,7 @@ final class RepairScheduler {
         Comparator<StoreLoad> order =
                 Comparator.comparingInt(region::zoneNeighbors)
                         .thenComparing(store -> !region.isLedBy(store))
-                        .thenComparing(StoreLoad.FEWEST_REPLICAS_FIRST);
+                        .thenComparing(StoreLoad.LEAST_LOADED_FIRST);
         return Collections.max(region.stores, order);
     }
 

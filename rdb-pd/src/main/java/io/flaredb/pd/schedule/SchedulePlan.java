@@ -7,16 +7,27 @@ import io.flaredb.pd.schedule.Step.TransferLeader;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 
 /**
  * The working state of one planning round: the steps chosen so far, and the load that each store
  * will have when they and the steps in flight have finished.
  */
 final class SchedulePlan {
+    private static final int MAX_MERGES = 8;
+
+    /** A region weighs at least the maximum size divided by this number: 1 MiB by default. */
+    private static final int MIN_WEIGHT_DIVISOR = 1_024;
+
     final ClusterView cluster;
+
+    /** The weight of a region of the average size. */
+    final long typicalWeight;
+
     final List<RegionPlacement> regions = new ArrayList<>();
 
     /** The stores that may receive a replica, whether or not they are at their step limit. */
@@ -39,13 +50,24 @@ final class SchedulePlan {
     private final List<Step> steps = new ArrayList<>();
     private int replicaSteps;
     private int transfers;
+    private int merges;
 
     SchedulePlan(ClusterView cluster) {
         this.cluster = cluster;
         cluster.stores().forEach(store -> stores.put(store.id(), new StoreLoad(store)));
         Map<Long, Step> inFlight = new HashMap<>();
         cluster.inFlight().forEach(step -> inFlight.put(step.regionId(), step));
-        cluster.regions().forEach(this::addRegion);
+        long meanBytes =
+                (long)
+                        cluster.regions().stream()
+                                .mapToLong(region -> region.load().sizeBytes())
+                                .average()
+                                .orElse(0);
+        long minWeight =
+                Math.max(meanBytes / 4, 1 + cluster.regionMaxSizeBytes() / MIN_WEIGHT_DIVISOR);
+        this.typicalWeight = Math.max(minWeight, meanBytes);
+        cluster.regions().forEach(region -> addRegion(region, minWeight));
+        Set<Long> mergeSources = new HashSet<>();
         for (StoreLoad store : stores.values()) {
             indexes.forEach(index -> index.offer(store));
         }
@@ -54,17 +76,23 @@ final class SchedulePlan {
             if (step != null) {
                 account(region, step);
             }
+            if (step instanceof Step.Merge merge) {
+                mergeSources.add(merge.sourceRegionId());
+            }
+            region.hasStep |= mergeSources.contains(region.id());
         }
     }
 
-    private void addRegion(RegionView view) {
-        var region = new RegionPlacement(view, new ArrayList<>(view.stores().size()));
+    private void addRegion(RegionView view, long minWeight) {
+        var region = new RegionPlacement(view, new ArrayList<>(view.stores().size()), minWeight);
         for (Long id : view.stores()) {
             StoreLoad store = store(id);
             region.stores.add(store);
-            store.replicas++;
+            store.weight += region.weight;
+            store.sizeBytes += region.sizeBytes();
             if (region.isLedBy(store)) {
                 store.leaders++;
+                store.hotRate += region.hotRate();
                 store.led.add(region);
             } else {
                 store.followed.add(region);
@@ -100,6 +128,10 @@ final class SchedulePlan {
         return !store.store.isUp() || store.replicaSteps < cluster.limits().replicaStepsPerStore();
     }
 
+    boolean allowsMerge() {
+        return merges < MAX_MERGES;
+    }
+
     boolean allowsTransfer(StoreLoad store) {
         return transfers < cluster.limits().transfers()
                 && store.transfers < cluster.limits().transfersPerStore();
@@ -126,13 +158,16 @@ final class SchedulePlan {
                 replicaSteps++;
                 accountReplica(region, remove.from(), false);
             }
+            case Step.Merge _ -> merges++;
             case TransferLeader transfer -> {
                 transfers++;
                 store(transfer.from()).transfers++;
                 store(transfer.to()).transfers++;
                 store(transfer.to()).leaders++;
+                store(transfer.to()).hotRate += region.hotRate();
                 if (region.view.leader() != 0) {
                     store(region.view.leader()).leaders--;
+                    store(region.view.leader()).hotRate -= region.hotRate();
                 }
             }
         }
@@ -144,7 +179,9 @@ final class SchedulePlan {
         indexes.forEach(index -> index.remove(store));
         store.replicaSteps++;
         if (region.stores.contains(store) != present) {
-            store.replicas += present ? 1 : -1;
+            int sign = present ? 1 : -1;
+            store.weight += sign * region.weight;
+            store.sizeBytes += sign * region.sizeBytes();
         }
         indexes.forEach(index -> index.offer(store));
     }

@@ -7,7 +7,11 @@ import java.util.Optional;
 public enum SchedulerKind {
     /** Restores the replica count, drains stores and spreads each region over the zones. */
     REPAIR("repair"),
-    /** Moves replicas from stores that have many to stores that have few. */
+    /** Splits large regions. It has no steps, because the leaders of the regions decide. */
+    SPLIT("split"),
+    /** Merges small neighbors, after moving them to the same stores. */
+    MERGE("merge"),
+    /** Moves replicas from stores that have much data to stores that have little. */
     BALANCE_REPLICAS("balance-replicas"),
     /** Transfers leaderships from stores that have many to stores that have few. */
     BALANCE_LEADERS("balance-leaders");

@@ -14,9 +14,9 @@ import java.util.List;
  *   <li>Only a store that is up, writable and not being decommissioned receives a replica or a
  *       leader. Only a responsive replica becomes the leader.
  *   <li>A region is balanced only if all its replicas are responsive and none has to move.
- *   <li>A balancing step goes to a store that has at least two fewer than the source, counting the
- *       steps in flight, and never concentrates a region in fewer zones. Each such step lowers the
- *       variance of the counts, so balancing ends and cannot oscillate.
+ *   <li>A balancing step reduces the difference between two stores by more than the load that it
+ *       moves, counting the steps in flight, and never concentrates a region in fewer zones. Each
+ *       such step lowers the variance of the loads, so balancing ends and cannot oscillate.
  * </ul>
  */
 public final class Schedulers {
@@ -32,6 +32,8 @@ public final class Schedulers {
             if (!cluster.paused().contains(kind)) {
                 switch (kind) {
                     case REPAIR -> new RepairScheduler(plan).run();
+                    case SPLIT -> {}
+                    case MERGE -> new MergeScheduler(plan).run();
                     case BALANCE_REPLICAS -> new ReplicaBalancer(plan).run();
                     case BALANCE_LEADERS -> new LeaderBalancer(plan).run();
                 }

@@ -26,4 +26,7 @@ public sealed interface Step {
     /** Transfers the leadership from store {@code from} to store {@code to}. */
     record TransferLeader(SchedulerKind scheduler, long regionId, long from, long to)
             implements Step {}
+
+    /** Merges the right neighbor into the region. Both have their replicas on the same stores. */
+    record Merge(SchedulerKind scheduler, long regionId, long sourceRegionId) implements Step {}
 }

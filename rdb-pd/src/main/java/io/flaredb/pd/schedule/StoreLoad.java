@@ -6,20 +6,28 @@ import java.util.List;
 
 /** The load that a store will have when all issued and planned steps have finished. */
 final class StoreLoad {
-    static final Comparator<StoreLoad> FEWEST_REPLICAS_FIRST =
-            Comparator.<StoreLoad>comparingInt(load -> load.replicas)
+    static final Comparator<StoreLoad> LEAST_LOADED_FIRST =
+            Comparator.comparing(StoreLoad::diskLevel)
+                    .thenComparingLong(load -> load.weight)
                     .thenComparingLong(StoreLoad::id);
 
     final StoreView store;
     final List<RegionPlacement> followed = new ArrayList<>();
     final List<RegionPlacement> led = new ArrayList<>();
-    int replicas;
+    long weight; // the sum of the weights of its replicas
+    long sizeBytes;
+    long hotRate; // the requests per second to the hot regions that it leads
+
     int leaders;
     int replicaSteps;
     int transfers;
 
     StoreLoad(StoreView store) {
         this.store = store;
+    }
+
+    DiskUsage.Level diskLevel() {
+        return store.disk().level();
     }
 
     long id() {

@@ -18,7 +18,27 @@ public record StoreView(
         boolean writable,
         boolean decommissioning,
         long successor,
-        boolean flapping) {
+        boolean flapping,
+        DiskUsage disk) {
+    /** Creates the view of a store whose disk is unknown. */
+    public StoreView(
+            long id,
+            Liveness liveness,
+            String zone,
+            boolean writable,
+            boolean decommissioning,
+            long successor,
+            boolean flapping) {
+        this(
+                id,
+                liveness,
+                zone,
+                writable,
+                decommissioning,
+                successor,
+                flapping,
+                new DiskUsage(0, 0));
+    }
 
     /** How recently a store has sent a heartbeat. */
     public enum Liveness {

@@ -9,8 +9,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Finds the best store for a new replica among the stores that meet a condition. The stores are
- * grouped by zone and ordered by replica count, so a search takes time linear in the number of
- * zones.
+ * grouped by zone and ordered by load, so a search takes time linear in the number of zones.
  */
 final class TargetIndex {
     private final Predicate<StoreLoad> condition;
@@ -24,7 +23,7 @@ final class TargetIndex {
     void offer(StoreLoad store) {
         if (condition.test(store)) {
             zones.computeIfAbsent(
-                            store.store.zone(), _ -> new TreeSet<>(StoreLoad.FEWEST_REPLICAS_FIRST))
+                            store.store.zone(), _ -> new TreeSet<>(StoreLoad.LEAST_LOADED_FIRST))
                     .add(store);
         }
     }
@@ -37,19 +36,20 @@ final class TargetIndex {
         }
     }
 
-    /** Returns the lowest replica count of any store, or the maximum integer if there is none. */
-    int fewestReplicas() {
-        int fewest = Integer.MAX_VALUE;
-        for (NavigableSet<StoreLoad> zone : zones.values()) {
-            if (!zone.isEmpty()) {
-                fewest = Math.min(fewest, zone.first().replicas);
-            }
-        }
-        return fewest;
+    /**
+     * Returns the lowest weight of the least loaded stores of the zones, or the maximum value if
+     * there is none.
+     */
+    long lowestWeight() {
+        return zones.values().stream()
+                .filter(zone -> !zone.isEmpty())
+                .mapToLong(zone -> zone.first().weight)
+                .min()
+                .orElse(Long.MAX_VALUE);
     }
 
     /**
-     * Returns the store with the fewest replicas that has no replica of the region.
+     * Returns the least loaded store that has no replica of the region.
      *
      * @param leaving the store whose replica the new one replaces, if any
      * @param maxNeighbors how many of the region's other replicas the store's zone may contain
@@ -63,7 +63,7 @@ final class TargetIndex {
             }
             for (StoreLoad store : zone.getValue()) {
                 if (!region.stores.contains(store)) {
-                    if (best == null || StoreLoad.FEWEST_REPLICAS_FIRST.compare(store, best) < 0) {
+                    if (best == null || StoreLoad.LEAST_LOADED_FIRST.compare(store, best) < 0) {
                         best = store;
                     }
                     break;

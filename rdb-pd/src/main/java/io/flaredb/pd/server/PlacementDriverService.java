@@ -13,6 +13,8 @@ import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.AllocatePeerIdResponse;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.DecommissionStoreRequest;
@@ -40,8 +42,8 @@ import io.flaredb.proto.pd.ListStoresResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
-import io.flaredb.proto.pd.RegionHeartbeatRequest;
-import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.proto.pd.RegionHeartbeatBatch;
+import io.flaredb.proto.pd.RegionHeartbeatBatchResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
@@ -51,6 +53,8 @@ import io.flaredb.proto.pd.RemoveStoreRequest;
 import io.flaredb.proto.pd.RemoveStoreResponse;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.ScanRegionsResponse;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
+import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.pd.SetReplicasRequest;
 import io.flaredb.proto.pd.SetReplicasResponse;
 import io.flaredb.proto.pd.SetSchedulerPausedRequest;
@@ -215,8 +219,33 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void regionHeartbeat(
-            RegionHeartbeatRequest request, StreamObserver<RegionHeartbeatResponse> observer) {
-        submitWrite(request, observer, driver -> driver.regionHeartbeat(request));
+            RegionHeartbeatBatch request, StreamObserver<RegionHeartbeatBatchResponse> observer) {
+        submitWrite(
+                request,
+                observer,
+                driver ->
+                        RegionHeartbeatBatchResponse.newBuilder()
+                                .addAllResponses(
+                                        driver.regionHeartbeats(request.getHeartbeatsList()))
+                                .build());
+    }
+
+    @Override
+    public void allocateSplit(
+            AllocateSplitRequest request, StreamObserver<AllocateSplitResponse> observer) {
+        submitWrite(request, observer, driver -> driver.allocateSplit(request));
+    }
+
+    @Override
+    public void setRegionSetting(
+            SetRegionSettingRequest request, StreamObserver<SetRegionSettingResponse> observer) {
+        submitWrite(
+                request,
+                observer,
+                driver -> {
+                    driver.setRegionSetting(request);
+                    return SetRegionSettingResponse.getDefaultInstance();
+                });
     }
 
     @Override

@@ -12,6 +12,7 @@ import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreStats;
+import io.flaredb.proto.pd.TrafficRates;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -94,7 +95,8 @@ class RegionHealthTest {
                 RegionHeartbeatRequest.newBuilder()
                         .setRegion(REGION)
                         .addAllUnresponsivePeerIds(List.of(unresponsivePeerIds))
-                        .build());
+                        .build(),
+                TrafficRates.getDefaultInstance());
     }
 
     private void reportsNoLeader(long storeId) {

@@ -7,6 +7,7 @@ import static io.flaredb.pd.driver.Requests.report;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
@@ -15,7 +16,11 @@ import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
+import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.rpc.ServerEnvironment;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -311,5 +316,71 @@ class RegionsTest {
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessage(
                         "region 1: the descriptor differs from the stored one but has the same epoch");
+    }
+
+    @Test
+    void anInvalidHeartbeatDoesNotAffectTheRestOfItsBatch() {
+        splitAt("m");
+
+        var responses =
+                driver.regionHeartbeats(
+                        List.of(report(0, region(1, "", "n", 1), 4, 1), report(0, RIGHT, 4, 1)));
+
+        assertThat(responses)
+                .extracting(response -> response.getRejection().isEmpty())
+                .containsExactly(false, true);
+        assertThat(route("z").getTerm()).isEqualTo(4);
+    }
+
+    @Test
+    void splitsAtTheEdgesOfAProtectedPrefixButNotInside() {
+        splitAt("m");
+        protect("user/");
+        node.close();
+        open();
+
+        assertThatThrownBy(() -> allocateSplit("user/7"))
+                .hasMessageContainingAll("user/7", "protected prefix");
+        assertThatThrownBy(() -> allocateSplit("m")).hasMessageContaining("not inside the region");
+        assertThat(allocateSplit("user/").getRegionId()).isEqualTo(3);
+        assertThat(allocateSplit("user0").getPeersList()).containsExactly(peer(6, 1));
+        assertThat(driver.checkpoint().getConfig().getRegionSettings().getProtectedPrefixesList())
+                .hasSize(1);
+    }
+
+    @Test
+    void cannotProtectAPrefixThatIsOrWillBeDivided() {
+        splitAt("g5", "m");
+        allocateSplit("x5");
+
+        assertThatThrownBy(() -> protect("g")).hasMessageContaining("region 2 starts inside it");
+        assertThatThrownBy(() -> protect("x")).hasMessageContaining("in progress");
+        assertThatThrownBy(() -> protect("")).hasMessageContaining("between 1 and 256");
+    }
+
+    @Test
+    void rejectsASplitOnAStoreWithTooManyReplicas() {
+        splitAt("m");
+        driver.storeHeartbeat(
+                Requests.heartbeat(0, 1).toBuilder()
+                        .setStats(StoreStats.newBuilder().setRegionCount(1_024))
+                        .build());
+
+        assertThatThrownBy(() -> allocateSplit("x")).hasMessageContaining("limit of 1024 replicas");
+    }
+
+    private void protect(String prefix) {
+        driver.setRegionSetting(
+                SetRegionSettingRequest.newBuilder()
+                        .setProtectPrefix(ByteString.copyFromUtf8(prefix))
+                        .build());
+    }
+
+    private AllocateSplitResponse allocateSplit(String key) {
+        return driver.allocateSplit(
+                AllocateSplitRequest.newBuilder()
+                        .setRegion(route(key).getRegion())
+                        .setSplitKey(ByteString.copyFromUtf8(key))
+                        .build());
     }
 }

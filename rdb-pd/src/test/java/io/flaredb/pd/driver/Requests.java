@@ -5,11 +5,13 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.BootstrapRequest;
+import io.flaredb.proto.pd.RegionHeartbeatBatch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.version.ClusterVersion;
+import java.util.List;
 import java.util.UUID;
 import java.util.stream.Stream;
 
@@ -70,5 +72,9 @@ public final class Requests {
         return region.toBuilder()
                 .setEpoch(region.getEpoch().toBuilder().setVersion(version))
                 .build();
+    }
+
+    public static RegionHeartbeatBatch batch(RegionHeartbeatRequest... heartbeats) {
+        return RegionHeartbeatBatch.newBuilder().addAllHeartbeats(List.of(heartbeats)).build();
     }
 }

@@ -6,15 +6,18 @@ import static io.flaredb.pd.driver.Requests.register;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.driver.Requests;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
@@ -57,6 +60,7 @@ class StepExecutionTest {
     private final List<SimulatedRegion> regions = new ArrayList<>();
     private final List<String> changes = new ArrayList<>();
     private boolean copying; // all additions are in progress
+    private boolean mergesFail;
     private PdNode node;
     private PlacementDriver driver;
 
@@ -64,6 +68,7 @@ class StepExecutionTest {
         Region region;
         Peer leader;
         long term = 1;
+        long sizeBytes;
         String error = "";
         RegionHeartbeatResponse instruction = RegionHeartbeatResponse.getDefaultInstance();
 
@@ -91,6 +96,7 @@ class StepExecutionTest {
                             .setLeader(leader)
                             .setTerm(term)
                             .setStepRunning(isBusy)
+                            .setApproximateSizeBytes(sizeBytes)
                             .setStepError(error);
             region.getPeersList().stream()
                     .filter(peer -> !running.contains(peer.getStoreId()))
@@ -106,7 +112,9 @@ class StepExecutionTest {
 
         private void execute() {
             ReplacePeer replace = instruction.getReplace();
-            if (instruction.hasTransferLeaderTo()) {
+            if (instruction.getMergeRegionId() != 0) {
+                absorb(regions.get(regions.indexOf(this) + 1));
+            } else if (instruction.hasTransferLeaderTo()) {
                 leader = instruction.getTransferLeaderTo();
                 term++;
             } else if (replace.hasAdd() && rejecting.contains(replace.getAdd().getStoreId())) {
@@ -123,6 +131,46 @@ class StepExecutionTest {
                         region.toBuilder()
                                 .removePeers(region.getPeersList().indexOf(replace.getRemove())));
             }
+        }
+
+        private void absorb(SimulatedRegion source) {
+            assertThat(source.region.getId()).isEqualTo(instruction.getMergeRegionId());
+            assertThat(source.stores()).hasSameElementsAs(stores());
+            changes.add("merge");
+            if (!mergesFail) {
+                long version =
+                        Math.max(
+                                region.getEpoch().getVersion(),
+                                source.region.getEpoch().getVersion());
+                region =
+                        Requests.atVersion(
+                                version + 1,
+                                region.toBuilder().setEndKey(source.region.getEndKey()).build());
+                sizeBytes += source.sizeBytes;
+                regions.remove(source);
+            }
+        }
+
+        void split(String key, boolean autoMerge) {
+            ByteString start = ByteString.copyFromUtf8(key);
+            var ids =
+                    driver.allocateSplit(
+                            AllocateSplitRequest.newBuilder()
+                                    .setRegion(region)
+                                    .setSplitKey(start)
+                                    .build());
+            Region next = Requests.atVersion(region.getEpoch().getVersion() + 1, region);
+            region = next.toBuilder().setEndKey(start).build();
+            regions.add(
+                    regions.indexOf(this) + 1,
+                    new SimulatedRegion(
+                            next.toBuilder()
+                                    .setId(ids.getRegionId())
+                                    .setStartKey(start)
+                                    .setAutoMerge(autoMerge)
+                                    .clearPeers()
+                                    .addAllPeers(ids.getPeersList())
+                                    .build()));
         }
 
         void change(Region.Builder next) {
@@ -159,6 +207,7 @@ class StepExecutionTest {
                 PdNode.openInProcess(
                         directory,
                         PdOptions.defaults()
+                                .withRegionMergeDelay(Duration.ofSeconds(20))
                                 .withMaxStoreDownTime(Duration.ofSeconds(DOWN_SECONDS))
                                 .withEnvironment(ServerEnvironment.DEFAULT.withClock(clock)),
                         failure -> {});
@@ -190,7 +239,7 @@ class StepExecutionTest {
                                 .setStalled(stalled.contains(store))
                                 .build());
             }
-            regions.forEach(SimulatedRegion::tick);
+            List.copyOf(regions).forEach(SimulatedRegion::tick);
             driver.recordEvents();
         }
     }
@@ -377,7 +426,7 @@ class StepExecutionTest {
         start(3, "d", "h", "m");
         assertThatThrownBy(() -> driver.scheduling().setPaused("balance", true))
                 .hasMessage(
-                        "scheduler \"balance\" does not exist; the schedulers are repair, balance-replicas, balance-leaders");
+                        "scheduler \"balance\" does not exist; the schedulers are repair, split, merge, balance-replicas, balance-leaders");
         driver.scheduling().setPaused("balance-replicas", true);
         addStore(4);
         failOver();
@@ -427,5 +476,51 @@ class StepExecutionTest {
                                         .setStoreId(spare)));
         run(20);
         assertThat(region.stores()).hasSize(4);
+    }
+
+    @Test
+    void mergesOnlyAutomaticSplitsAndNotSoonAfterASplitOrAFailover() {
+        start(3);
+        regions.getLast().split("g", false);
+        regions.getLast().split("p", true);
+        run(18);
+        failOver();
+        run(18);
+        assertThat(changes).isEmpty();
+
+        run(15);
+
+        assertThat(changes).containsExactly("merge");
+        assertThat(driver.scanRegions(KeyRange.ALL, 9)).hasSize(2);
+        assertThat(steps()).isEmpty();
+    }
+
+    @Test
+    void movesSmallNeighborsToTheSameStoresAndMergesThem() {
+        start(6);
+        regions.getLast().split("g", true);
+        regions.forEach(region -> region.sizeBytes = 300 << 20);
+        run(50);
+        assertThat(regions.getFirst().stores())
+                .doesNotContainAnyElementsOf(regions.getLast().stores());
+        List<Long> storesOfLarger = regions.getLast().stores();
+        changes.clear();
+
+        regions.getFirst().sizeBytes = 100 << 20;
+        runUntil(() -> regions.size() == 1);
+
+        assertThat(regions.getFirst().stores()).hasSameElementsAs(storesOfLarger);
+        assertThat(changes).hasSize(7);
+    }
+
+    @Test
+    void backsOffFromAFailingMerge() {
+        start(3);
+        mergesFail = true;
+        regions.getLast().split("g", true);
+
+        run(80);
+
+        assertThat(changes).containsExactly("merge", "merge", "merge");
     }
 }

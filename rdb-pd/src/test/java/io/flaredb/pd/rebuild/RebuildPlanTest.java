@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.pd.driver.Requests;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.tso.TimestampLayout;
@@ -146,7 +147,8 @@ class RebuildPlanTest {
                 .containsExactly(Bytes.EMPTY, Bytes.utf8("g"), Bytes.utf8("p"));
         assertThat(state(plan).regionsOn(2))
                 .extracting(Region::getId)
-                .containsExactly(1_000_001L, 1_000_002L);
+                .hasSize(2)
+                .allMatch(id -> id > 1_000_000 && id < state(plan).nextPeerId());
         assertThat(plan.summary().getRegionsWithoutData()).isEqualTo(2);
     }
 
@@ -195,6 +197,23 @@ class RebuildPlanTest {
         plan.records(Map.of(), 0).forEach(builder::add);
         assertThat(builder.policy().policy().getUsersList()).isEqualTo(newest.getUsersList());
         assertThat(builder.policy().policy().getRevision()).isGreaterThan(1_000_000);
+    }
+
+    @Test
+    void resolvesTheDescriptorsOfReplicasThatMissedASplitOrAMerge() {
+        Region mergedAway = Requests.atVersion(3, region(3, "p", "", 1, 2));
+        Region target = Requests.atVersion(4, region(2, "g", "", 1, 3));
+
+        RebuildPlan plan =
+                plan(
+                        Set.of(),
+                        report(1, THREE_STORES, ALL),
+                        report(2, THREE_STORES, mergedAway),
+                        report(3, THREE_STORES, target));
+
+        assertThat(state(plan).regions().values())
+                .extracting(RegionRoute::getRegion)
+                .containsExactly(ALL.toBuilder().setEndKey(target.getStartKey()).build(), target);
     }
 
     private static RebuildPlan plan(Set<Long> lost, StoreReport... reports) {

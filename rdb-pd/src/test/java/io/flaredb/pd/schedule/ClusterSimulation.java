@@ -144,7 +144,8 @@ final class ClusterSimulation {
                         replicas,
                         false,
                         Set.of(),
-                        limits);
+                        limits,
+                        0);
         for (Step step : Schedulers.plan(view)) {
             checkSafety(step);
             inFlight.put(step.regionId(), new RunningStep(step, round + 1 + random.nextInt(3)));
@@ -204,6 +205,7 @@ final class ClusterSimulation {
                     update(region, region.stores(), transfer.to());
                 }
             }
+            case Step.Merge merge -> check(false, "a merge although merging is disabled", merge);
             case AddReplica add -> {
                 if (!fails && responds(add.to())) {
                     replicaSteps++;
@@ -275,6 +277,7 @@ final class ClusterSimulation {
             check(region.unresponsive().isEmpty(), "balancing of an unhealthy region", step);
         }
         switch (step) {
+            case Step.Merge merge -> check(false, "a merge although merging is disabled", merge);
             case AddReplica add -> checkNewReplica(region, add.to(), step);
             case MoveReplica move -> {
                 checkNewReplica(region, move.to(), step);

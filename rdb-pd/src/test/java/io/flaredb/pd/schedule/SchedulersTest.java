@@ -156,7 +156,12 @@ class SchedulersTest {
         for (int i = 0; i < 12; i++) {
             addRegion(1, 2, 3);
         }
-        assertThat(plan()).extracting(Step::scheduler).contains(SchedulerKind.values());
+        assertThat(plan())
+                .extracting(Step::scheduler)
+                .contains(
+                        SchedulerKind.REPAIR,
+                        SchedulerKind.BALANCE_REPLICAS,
+                        SchedulerKind.BALANCE_LEADERS);
 
         for (SchedulerKind kind : SchedulerKind.values()) {
             paused = Set.of(kind);
@@ -175,7 +180,7 @@ class SchedulersTest {
 
     private List<Step> plan() {
         return Schedulers.plan(
-                new ClusterView(stores, regions, inFlight, 3, removeSurplus, paused, limits));
+                new ClusterView(stores, regions, inFlight, 3, removeSurplus, paused, limits, 0));
     }
 
     /** Adds a healthy region that the first store leads. */

@@ -1,5 +1,6 @@
 package io.flaredb.pd.server;
 
+import static io.flaredb.pd.driver.Requests.batch;
 import static io.flaredb.pd.driver.Requests.bootstrap;
 import static io.flaredb.pd.driver.Requests.heartbeat;
 import static io.flaredb.pd.driver.Requests.region;
@@ -107,7 +108,7 @@ class PlacementDriverServerTest {
         assertThat(stub().bootstrap(bootstrap(cluster, store, 1)).getRegionsList())
                 .containsExactly(all);
         var unused1 = stub().storeHeartbeat(heartbeat(cluster, store));
-        var unused2 = stub().regionHeartbeat(report(cluster, all, 0, 5));
+        var unused2 = stub().regionHeartbeat(batch(report(cluster, all, 0, 5)));
 
         assertThat(stub().getClusterInfo(GetClusterInfoRequest.getDefaultInstance()))
                 .satisfies(info -> assertThat(info.getBootstrapped()).isTrue());
@@ -218,7 +219,9 @@ class PlacementDriverServerTest {
                 message);
         assertRejected(() -> stub().storeHeartbeat(heartbeat(7, 1)), code, message);
         assertRejected(
-                () -> stub().regionHeartbeat(report(7, region(1, "", "", 1), 0, 0)), code, message);
+                () -> stub().regionHeartbeat(batch(report(7, region(1, "", "", 1), 0, 0))),
+                code,
+                message);
         assertRejected(() -> stub().allocatePeerId(allocate(7)), code, message);
         assertRejected(() -> stub().bootstrap(bootstrap(7, 1, 1)), code, message);
     }
@@ -231,9 +234,9 @@ class PlacementDriverServerTest {
                 Status.Code.NOT_FOUND,
                 "no store 9 is registered");
         assertRejected(
-                () -> stub().regionHeartbeat(report(cluster, region(9, "", "", 1), 0, 0)),
+                () -> stub().regionHeartbeat(batch(report(cluster, region(1, "", "", 9), 0, 0))),
                 Status.Code.NOT_FOUND,
-                "region 9 does not exist");
+                "no store 9 is registered");
         assertRejected(
                 () ->
                         stub().getStore(

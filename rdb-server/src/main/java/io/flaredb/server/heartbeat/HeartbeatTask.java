@@ -1,11 +1,13 @@
 package io.flaredb.server.heartbeat;
 
+import com.google.common.collect.Lists;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreLifecycle;
@@ -25,15 +27,18 @@ import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.traffic.RequestCounts;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageStats;
+import io.flaredb.storage.engine.RangeEstimator;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -71,8 +76,11 @@ public final class HeartbeatTask implements Runnable {
     /** Well below the 10 s without a heartbeat after which a store may be replaced. */
     private static final long MAX_HEARTBEAT_GAP_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    /** Longer than the heartbeat interval because size estimation drains the apply write buffer. */
-    private static final long MAINTENANCE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
+    /** PD's limit. */
+    private static final int MAX_BATCH_REGIONS = 128;
+
+    private static final long MAINTENANCE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long SESSION_EXPIRY_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final TimeSource clock;
     private final StoreIdentity self;
@@ -91,6 +99,8 @@ public final class HeartbeatTask implements Runnable {
     private final TrafficMeter traffic;
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
+    private final RegionSizeTracker sizes;
+    private final AutoSplitter splitter;
     private final BooleanSupplier isStalled;
     private final ServerCondition condition;
     private final LogRateLimiter unconfirmedLog = new LogRateLimiter();
@@ -100,12 +110,15 @@ public final class HeartbeatTask implements Runnable {
     private final Map<Long, Long> reportedVersions = new HashMap<>(); // by region ID
     // Owned by the maintenance thread.
     private final Map<RegionId, Leadership> leaderships = new HashMap<>();
+    private long lastSessionExpiryNanos;
+
     private final Set<RegionId> rejectedRegions = new HashSet<>();
     private final Set<RegionId> verifying = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean maintenanceRunning = new AtomicBoolean();
     private long lastHeartbeatNanos; // last successful store heartbeat
     private long lastMaintenanceNanos;
-    private volatile Map<RegionId, Long> sizes = Map.of(); // latest estimates, in bytes
+    private volatile RegionSettings settings = RegionSettings.getDefaultInstance();
+    private volatile boolean autoSplit;
 
     /** The latest term in which this store led a region, and when that term was first observed. */
     private record Leadership(long term, long nanos) {}
@@ -131,6 +144,7 @@ public final class HeartbeatTask implements Runnable {
             StoreAddressCache addresses,
             PeerRegistry regions,
             ConfChangeCoordinator confChanges,
+            RangeChangeCoordinator rangeChanges,
             MembershipVerifier verifier,
             Runnable triggerHeartbeat,
             BooleanSupplier isStalled,
@@ -154,7 +168,10 @@ public final class HeartbeatTask implements Runnable {
         this.regions = regions;
         this.confChanges = confChanges;
         this.verifier = verifier;
-        this.steps = new StepRunner(confChanges, triggerHeartbeat);
+        this.steps = new StepRunner(confChanges, rangeChanges, triggerHeartbeat);
+        this.sizes = new RegionSizeTracker(engine, clock);
+        this.splitter = new AutoSplitter(engine.rangeEstimator(), sizes, rangeChanges, clock);
+        this.lastSessionExpiryNanos = clock.nanoTime() - SESSION_EXPIRY_INTERVAL_NANOS;
         this.isStalled = isStalled;
         this.condition = condition;
         this.recoverer = recoverer;
@@ -185,15 +202,14 @@ public final class HeartbeatTask implements Runnable {
         }
         reportStore();
         addresses.update(pd.stores(self.clusterId()));
+        for (List<RegionPeer> batch :
+                Lists.partition(List.copyOf(regions.all()), MAX_BATCH_REGIONS)) {
+            reportStoreIfOverdue();
+            reportLeaders(batch);
+        }
         for (RegionPeer region : regions.all()) {
-            if (clock.nanoTime() - lastHeartbeatNanos >= MAX_HEARTBEAT_GAP_NANOS) {
-                reportStore(); // reporting thousands of new regions takes a while
-            }
-            GroupState state = region.state();
-            if (state.role() == GroupState.Role.LEADER) {
-                reportRegion(region, state.term());
-            }
-            if (state.leader() != null) {
+            reportStoreIfOverdue();
+            if (region.state().leader() != null) {
                 leaderlessHeartbeats.remove(region.id());
             } else if (leaderlessHeartbeats.merge(region.id(), 1, Integer::sum)
                     >= MAX_LEADERLESS_HEARTBEATS) {
@@ -204,8 +220,16 @@ public final class HeartbeatTask implements Runnable {
         }
     }
 
+    /** Reporting thousands of new regions takes a while. */
+    private void reportStoreIfOverdue() {
+        if (clock.nanoTime() - lastHeartbeatNanos >= MAX_HEARTBEAT_GAP_NANOS) {
+            reportStore();
+        }
+    }
+
     /**
-     * Expires sessions and estimates sizes on a separate thread, because a write stall blocks it.
+     * Expires sessions, estimates sizes and splits regions on a separate thread, because a write
+     * stall blocks it.
      */
     private void startMaintenanceIfDue() {
         boolean isDue =
@@ -213,7 +237,8 @@ public final class HeartbeatTask implements Runnable {
                                 >= Math.min(MAINTENANCE_INTERVAL_NANOS, sessionTtl.toNanos())
                         || regions.all().stream()
                                 .anyMatch(region ->
-                                        region.isLeader() && !sizes.containsKey(region.id()));
+                                        region.isLeader()
+                                                && sizes.estimateOf(region.descriptor()) == null);
         if (!isDue || !maintenanceRunning.compareAndSet(false, true)) {
             return;
         }
@@ -227,17 +252,14 @@ public final class HeartbeatTask implements Runnable {
 
     private void runMaintenance() {
         try {
-            expireIdleSessions();
-            List<RegionPeer> led = regions.all().stream().filter(RegionPeer::isLeader).toList();
-            Map<RegionId, Long> now = new HashMap<>();
-            if (!led.isEmpty()) {
-                long[] bytes =
-                        engine.approximateSizesBytes(led.stream().map(RegionPeer::range).toList());
-                for (int i = 0; i < bytes.length; i++) {
-                    now.put(led.get(i).id(), bytes[i]);
-                }
-            }
-            sizes = now;
+            List<RegionPeer> led;
+            do {
+                expireIdleSessionsIfDue();
+                led = regions.all().stream().filter(RegionPeer::isLeader).toList();
+                sizes.refresh(
+                        led.stream().map(RegionPeer::descriptor).toList(),
+                        settings.getMaxSizeBytes());
+            } while (autoSplit && splitter.splitLargest(led, settings));
         } catch (RuntimeException e) { // the store is closing, or its failure is reported elsewhere
             log.debug("region maintenance failed", e);
         } finally {
@@ -310,6 +332,8 @@ public final class HeartbeatTask implements Runnable {
             checkNotRolledBack(response.getLogPosition());
             clusterVersion.raiseTo(response.getClusterVersion());
             policy.update(self.clusterId(), response.getPolicy());
+            settings = response.getRegionSettings();
+            autoSplit = response.getAutoSplit();
             confChanges.setConfiguredReplicas(response.getReplicas());
             verifier.setDecommissioning(
                     response.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
@@ -344,7 +368,12 @@ public final class HeartbeatTask implements Runnable {
      * Expires idle sessions to bound the deduplication records. A leader first waits for one
      * session TTL, because its clock may be ahead of the previous leader's.
      */
-    private void expireIdleSessions() {
+    private void expireIdleSessionsIfDue() {
+        if (clock.nanoTime() - lastSessionExpiryNanos
+                < Math.min(SESSION_EXPIRY_INTERVAL_NANOS, sessionTtl.toNanos())) {
+            return;
+        }
+        lastSessionExpiryNanos = clock.nanoTime();
         long cutoffMillis = clock.currentTimeMillis() - sessionTtl.toMillis();
         for (RegionPeer region : regions.all()) {
             if (region.isLeader()
@@ -371,9 +400,35 @@ public final class HeartbeatTask implements Runnable {
         return now.nanos - since.nanos >= time.toNanos();
     }
 
-    private void reportRegion(RegionPeer region, long term) {
+    private void reportLeaders(List<RegionPeer> replicas) {
+        List<RegionPeer> led = new ArrayList<>();
+        List<RegionHeartbeatRequest> requests = new ArrayList<>();
+        for (RegionPeer region : replicas) {
+            GroupState state = region.state();
+            if (state.role() == GroupState.Role.LEADER) {
+                led.add(region);
+                requests.add(heartbeatOf(region, state.term()));
+            }
+        }
+        if (led.isEmpty()) {
+            return;
+        }
+        List<RegionHeartbeatResponse> responses = pd.regionHeartbeats(requests);
+        for (int i = 0; i < led.size(); i++) {
+            RegionPeer region = led.get(i);
+            RegionHeartbeatResponse response = responses.get(i);
+            if (response.getRejection().isEmpty()) {
+                rejectedRegions.remove(region.id());
+                steps.start(region, response);
+            } else {
+                onRejected(region, requests.get(i).getRegion(), response.getRejection());
+            }
+        }
+    }
+
+    private RegionHeartbeatRequest heartbeatOf(RegionPeer region, long term) {
         ConfChangeCoordinator.syncDescriptor(region);
-        RegionHeartbeatRequest request =
+        RegionHeartbeatRequest.Builder request =
                 steps.newHeartbeat(region)
                         .setClusterId(self.clusterId())
                         .setRegion(region.descriptor())
@@ -381,21 +436,13 @@ public final class HeartbeatTask implements Runnable {
                         .setTerm(term)
                         .addAllUnresponsivePeerIds(region.unresponsivePeerIds())
                         .setIncarnation(incarnation)
-                        .setAppliedIndex(engine.appliedIndex(region.id()))
-                        .setApproximateSizeBytes(sizes.getOrDefault(region.id(), 0L))
+                        .setAppliedIndex(engine.appliedIndex(region.id()));
+        RangeEstimator.Estimate size = sizes.estimateOf(request.getRegion());
+        return size == null
+                ? request.setSizeUnknown(true).build()
+                : request.setApproximateSizeBytes(size.bytes())
+                        .setApproximateKeys(size.keys())
                         .build();
-        RegionHeartbeatResponse response;
-        try {
-            response = pd.regionHeartbeat(request);
-        } catch (PdException e) {
-            if (!e.isRejection()) {
-                throw e;
-            }
-            onRejected(region, request.getRegion(), e);
-            return;
-        }
-        rejectedRegions.remove(region.id());
-        steps.start(region, response);
     }
 
     /**
@@ -404,12 +451,12 @@ public final class HeartbeatTask implements Runnable {
      * under the old epoch. After a restart, it no longer knows that its membership was only
      * assumed.
      */
-    private void onRejected(RegionPeer region, Region reported, PdException rejection) {
+    private void onRejected(RegionPeer region, Region reported, String rejection) {
         if (rejectedRegions.add(region.id())) {
             REJECTION_LOG.log(
                     "the placement driver rejected the heartbeat of region {}: {}",
                     region.id(),
-                    rejection.getMessage());
+                    rejection);
         }
         Region fromPd = fetchPdDescriptor(region);
         if (fromPd != null

@@ -4,6 +4,7 @@ import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.server.region.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import java.util.Map;
@@ -26,11 +27,16 @@ final class StepRunner {
     private static final int MAX_ERROR_LENGTH = 512;
 
     private final ConfChangeCoordinator confChanges;
+    private final RangeChangeCoordinator rangeChanges;
     private final Runnable triggerHeartbeat;
     private final Set<Long> running = ConcurrentHashMap.newKeySet(); // region IDs
     private final Map<Long, String> unreportedErrors = new ConcurrentHashMap<>(); // by region ID
 
-    StepRunner(ConfChangeCoordinator confChanges, Runnable triggerHeartbeat) {
+    StepRunner(
+            ConfChangeCoordinator confChanges,
+            RangeChangeCoordinator rangeChanges,
+            Runnable triggerHeartbeat) {
+        this.rangeChanges = rangeChanges;
         this.confChanges = confChanges;
         this.triggerHeartbeat = triggerHeartbeat;
     }
@@ -49,7 +55,9 @@ final class StepRunner {
 
     /** Starts the instruction in a response, if there is one. */
     void start(RegionPeer region, RegionHeartbeatResponse response) {
-        if ((response.hasReplace() || response.hasTransferLeaderTo())
+        if ((response.hasReplace()
+                        || response.hasTransferLeaderTo()
+                        || response.getMergeRegionId() != 0)
                 && running.add(region.id().value())) {
             Thread.ofVirtual().name("scheduler-step").start(() -> run(region, response));
         }
@@ -60,6 +68,8 @@ final class StepRunner {
         try {
             if (response.hasReplace()) {
                 confChanges.replace(region, response.getReplace());
+            } else if (response.getMergeRegionId() != 0) {
+                rangeChanges.merge(region, response.getMergeRegionId());
             } else {
                 confChanges.transferLeader(region, response.getTransferLeaderTo().getStoreId());
             }

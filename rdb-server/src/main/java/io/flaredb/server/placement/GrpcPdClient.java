@@ -11,6 +11,8 @@ import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
@@ -20,6 +22,7 @@ import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.ListStoresResponse;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RegionHeartbeatBatch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegisterStoreRequest;
@@ -122,8 +125,24 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     }
 
     @Override
-    public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
-        return call(PlacementDriverGrpc.getRegionHeartbeatMethod(), request);
+    public List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests) {
+        return call(
+                        PlacementDriverGrpc.getRegionHeartbeatMethod(),
+                        RegionHeartbeatBatch.newBuilder().addAllHeartbeats(requests).build())
+                .getResponsesList();
+    }
+
+    @Override
+    public AllocateSplitResponse allocateSplit(AllocateSplitRequest request) {
+        try {
+            return call(PlacementDriverGrpc.getAllocateSplitMethod(), request);
+        } catch (PdException e) {
+            Status status = Status.fromThrowable(e);
+            if (status.getCode() == Status.Code.INVALID_ARGUMENT) {
+                throw new IllegalArgumentException(status.getDescription(), e);
+            }
+            throw e;
+        }
     }
 
     @Override

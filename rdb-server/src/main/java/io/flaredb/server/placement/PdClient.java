@@ -2,6 +2,8 @@ package io.flaredb.server.placement;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.AllocateSplitRequest;
+import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -25,7 +27,15 @@ public interface PdClient {
 
     StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request);
 
-    RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request);
+    /** Sends up to 128 heartbeats, and returns their responses in the same order. */
+    List<RegionHeartbeatResponse> regionHeartbeats(List<RegionHeartbeatRequest> requests);
+
+    /**
+     * Checks a split key and allocates the IDs of the new region.
+     *
+     * @throws IllegalArgumentException if the region must not be split at this key
+     */
+    AllocateSplitResponse allocateSplit(AllocateSplitRequest request);
 
     /** Allocates a peer ID that has never been used. */
     long allocatePeerId(long clusterId);

@@ -444,6 +444,11 @@ public final class StorageEngine implements KvView, AutoCloseable {
         return reader.approximateSizesBytes(ranges);
     }
 
+    /** Returns an estimator for the sizes and split keys of ranges. */
+    public RangeEstimator rangeEstimator() {
+        return new RangeEstimator(rocks, reader);
+    }
+
     /** Returns the current value of a RocksDB statistic. Does not read the disk. */
     public long statistic(RocksStatistic statistic) {
         return rocks.use(database -> database.statistic(statistic));

@@ -45,6 +45,7 @@ import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.RocksIterator;
 import org.rocksdb.SizeApproximationFlag;
+import org.rocksdb.Slice;
 import org.rocksdb.Snapshot;
 import org.rocksdb.WriteBatch;
 import org.rocksdb.WriteOptions;
@@ -521,6 +522,17 @@ public final class RocksStore implements AutoCloseable {
                 ranges,
                 SizeApproximationFlag.INCLUDE_FILES,
                 SizeApproximationFlag.INCLUDE_MEMTABLES);
+    }
+
+    /** Returns the approximate size of a range in the SST files alone. */
+    public long approximateFileBytes(ColumnFamily family, KeyRange range) {
+        try (Slice start = new Slice(range.startInclusive().unsafeArray());
+                Slice end = new Slice(KeyRangeSet.endOf(range).unsafeArray())) {
+            return rocks.getApproximateSizes(
+                            handle(family),
+                            List.of(new Range(start, end)),
+                            SizeApproximationFlag.INCLUDE_FILES)[0];
+        }
     }
 
     /** Pauses or resumes flushes and compactions. Pausing waits for the running ones. */

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.administration;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.ActivitySample;
@@ -24,6 +25,7 @@ import io.flaredb.proto.pd.DecommissionStoreRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RemoveMemberRequest;
 import io.flaredb.proto.pd.RemoveStoreRequest;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.proto.pd.SetReplicasRequest;
 import io.flaredb.proto.pd.SetSchedulerPausedRequest;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
@@ -157,6 +159,42 @@ public final class ClusterAdmin implements Cluster {
                                 .setReplicas(replicas)
                                 .build(),
                 "the number of replicas may have been changed");
+    }
+
+    @Override
+    public void setRegionMaxSize(long bytes) {
+        setRegionSetting(SetRegionSettingRequest.newBuilder().setMaxSizeBytes(bytes).build());
+    }
+
+    @Override
+    public void setRegionMergeDelay(Duration delay) {
+        setRegionSetting(
+                SetRegionSettingRequest.newBuilder()
+                        .setMergeDelayMs(TimeUnit.MILLISECONDS.convert(delay))
+                        .build());
+    }
+
+    @Override
+    public void protectPrefix(Bytes prefix) {
+        setRegionSetting(
+                SetRegionSettingRequest.newBuilder()
+                        .setProtectPrefix(ByteString.copyFrom(prefix.unsafeArray()))
+                        .build());
+    }
+
+    @Override
+    public void unprotectPrefix(Bytes prefix) {
+        setRegionSetting(
+                SetRegionSettingRequest.newBuilder()
+                        .setUnprotectPrefix(ByteString.copyFrom(prefix.unsafeArray()))
+                        .build());
+    }
+
+    private void setRegionSetting(SetRegionSettingRequest request) {
+        changePd(
+                PlacementDriverGrpc.getSetRegionSettingMethod(),
+                cluster -> request.toBuilder().setClusterId(cluster).build(),
+                "the setting may have been changed");
     }
 
     @Override

@@ -212,6 +212,7 @@ final class HealthCheck {
                 region.leaderStoreId(),
                 region.term(),
                 region.approximateSizeBytes(),
+                region.approximateKeys(),
                 region.appliedIndex(),
                 failure.isEmpty() ? Health.UNKNOWN : Health.UNAVAILABLE,
                 failure,

@@ -104,6 +104,7 @@ public final class ClusterInfoMapper {
                         : OptionalLong.empty(),
                 route.getTerm(),
                 route.getApproximateSizeBytes(),
+                route.getApproximateKeys(),
                 route.getAppliedIndex(),
                 health(route.getHealth()),
                 route.getProblem(),

@@ -1,11 +1,13 @@
 package io.flaredb.client.internal.spi;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.SchedulerInfo.Action;
 import io.flaredb.client.admin.SchedulerInfo.StepInfo;
 import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.ListSchedulersResponse;
+import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.proto.pd.ScheduledStep;
 import java.time.Duration;
 import java.time.Instant;
@@ -18,11 +20,17 @@ public final class SchedulingMapper {
     private SchedulingMapper() {}
 
     public static ClusterSettings settings(GetConfigResponse response) {
+        RegionSettings regions = response.getRegionSettings();
         return new ClusterSettings(
                 response.getConfig().getReplicas(),
                 response.getConfig().getPdMembers(),
                 Duration.ofMillis(response.getMaxStoreDownTimeMs()),
-                response.getClusterVersion());
+                response.getClusterVersion(),
+                regions.getMaxSizeBytes(),
+                Duration.ofMillis(regions.getMergeDelayMs()),
+                regions.getProtectedPrefixesList().stream()
+                        .map(prefix -> Bytes.wrap(prefix.toByteArray()))
+                        .toList());
     }
 
     public static List<SchedulerInfo> schedulers(ListSchedulersResponse response) {
@@ -45,6 +53,7 @@ public final class SchedulingMapper {
                     case STEP_KIND_MOVE_REPLICA -> Action.MOVE_REPLICA;
                     case STEP_KIND_REMOVE_REPLICA -> Action.REMOVE_REPLICA;
                     case STEP_KIND_TRANSFER_LEADER -> Action.TRANSFER_LEADER;
+                    case STEP_KIND_MERGE -> Action.MERGE;
                     case STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> Action.UNKNOWN;
                 },
                 storeId(step.getSourceStoreId()),

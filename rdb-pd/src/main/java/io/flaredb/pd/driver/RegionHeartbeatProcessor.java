@@ -1,0 +1,69 @@
+package io.flaredb.pd.driver;
+
+import io.flaredb.pd.activity.ActivityTracker;
+import io.flaredb.pd.execution.StepCoordinator;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.proto.pd.RegionHeartbeatRequest;
+import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.TrafficRates;
+import io.flaredb.storage.RawEntry;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Processes a store's region heartbeats, with one commit for all of their new leaders and peers.
+ * Thread-safe.
+ */
+record RegionHeartbeatProcessor(
+        MetadataStore metadata,
+        RouteUpdater routes,
+        RouteDisputes disputes,
+        RegionStatsCache stats,
+        ActivityTracker activity,
+        StepCoordinator steps) {
+    /**
+     * Returns a response for each heartbeat, or throws if one is invalid. In that case no step has
+     * advanced.
+     */
+    List<RegionHeartbeatResponse> process(List<RegionHeartbeatRequest> heartbeats) {
+        heartbeats.forEach(RequestLimits::check);
+        heartbeats.forEach(heartbeat -> routes.report(heartbeat.getRegion()));
+        ClusterState after = metadata.change(state -> decide(state, heartbeats));
+        return heartbeats.stream().map(heartbeat -> respond(after, heartbeat)).toList();
+    }
+
+    private Change decide(ClusterState state, List<RegionHeartbeatRequest> heartbeats) {
+        ClusterState next = state;
+        List<RawEntry> records = new ArrayList<>();
+        for (RegionHeartbeatRequest heartbeat : heartbeats) {
+            Change change =
+                    new RegionHeartbeatHandler(heartbeat)
+                            .decide(next, disputes.overridesRoute(heartbeat));
+            next = change.next();
+            records.addAll(change.records());
+        }
+        return new Change(next, records);
+    }
+
+    private RegionHeartbeatResponse respond(ClusterState state, RegionHeartbeatRequest heartbeat) {
+        RegionRoute route = state.findRoute(heartbeat.getRegion());
+        if (route == null) {
+            return RegionHeartbeatResponse.getDefaultInstance();
+        }
+        RegionHeartbeatHandler handler = new RegionHeartbeatHandler(heartbeat);
+        if (handler.isFromLeader(route)) {
+            stats.update(
+                    heartbeat,
+                    activity.ratesOf(route.getRegion()).orElse(TrafficRates.getDefaultInstance()));
+        }
+        if (!handler.isCurrent(route)) {
+            disputes.dispute(heartbeat);
+            return RegionHeartbeatResponse.getDefaultInstance();
+        }
+        disputes.end(route.getRegion().getId());
+        return steps.onHeartbeat(heartbeat);
+    }
+}

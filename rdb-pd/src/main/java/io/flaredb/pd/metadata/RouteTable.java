@@ -1,0 +1,106 @@
+package io.flaredb.pd.metadata;
+
+import com.google.common.collect.Streams;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.proto.pd.RegionRoute;
+import java.util.AbstractMap;
+import java.util.AbstractSet;
+import java.util.Collection;
+import java.util.Iterator;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * An immutable map from start keys to routes, in key order, with an index by region ID. A change
+ * takes logarithmic time.
+ */
+public final class RouteTable extends AbstractMap<Bytes, RegionRoute> {
+    static final RouteTable EMPTY =
+            new RouteTable(new PersistentTree<>(), new PersistentTree<>(), 0);
+
+    private final PersistentTree<Bytes, RegionRoute> byStart;
+    private final PersistentTree<Long, RegionRoute> byId;
+    private final int size;
+
+    private RouteTable(
+            PersistentTree<Bytes, RegionRoute> byStart,
+            PersistentTree<Long, RegionRoute> byId,
+            int size) {
+        this.byStart = byStart;
+        this.byId = byId;
+        this.size = size;
+    }
+
+    static RouteTable of(Collection<RegionRoute> routes) {
+        RouteTable table = EMPTY;
+        for (RegionRoute route : routes) {
+            table = table.with(route);
+        }
+        return table;
+    }
+
+    public @Nullable RegionRoute find(long regionId) {
+        return byId.get(regionId);
+    }
+
+    /** Returns the last route that starts at or before the key. */
+    @Nullable RegionRoute floor(Bytes key) {
+        return byStart.floorValue(key);
+    }
+
+    /**
+     * Returns the routes in key order, beginning with the {@link #floor} of the key if there is
+     * one.
+     */
+    Stream<RegionRoute> from(Bytes key) {
+        RegionRoute first = floor(key);
+        return Streams.stream(
+                        byStart.entriesFrom(first == null ? key : ClusterState.startOf(first)))
+                .map(Map.Entry::getValue);
+    }
+
+    /** Adds a route in place of those with the same ID or the same start key. */
+    RouteTable with(RegionRoute route) {
+        long id = route.getRegion().getId();
+        Bytes start = ClusterState.startOf(route);
+        RouteTable rest = without(id);
+        RegionRoute displaced = rest.byStart.get(start);
+        if (displaced != null) {
+            rest = rest.without(displaced.getRegion().getId());
+        }
+        return new RouteTable(
+                rest.byStart.with(start, route), rest.byId.with(id, route), rest.size + 1);
+    }
+
+    RouteTable without(long regionId) {
+        RegionRoute route = find(regionId);
+        return route == null
+                ? this
+                : new RouteTable(
+                        byStart.without(ClusterState.startOf(route)),
+                        byId.without(regionId),
+                        size - 1);
+    }
+
+    @Override
+    public @Nullable RegionRoute get(Object key) {
+        return key instanceof Bytes start ? byStart.get(start) : null;
+    }
+
+    @Override
+    public Set<Map.Entry<Bytes, RegionRoute>> entrySet() {
+        return new AbstractSet<>() {
+            @Override
+            public Iterator<Map.Entry<Bytes, RegionRoute>> iterator() {
+                return byStart.entriesFrom(Bytes.EMPTY);
+            }
+
+            @Override
+            public int size() {
+                return size;
+            }
+        };
+    }
+}

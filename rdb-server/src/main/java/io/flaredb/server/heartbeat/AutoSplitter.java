@@ -1,0 +1,124 @@
+package io.flaredb.server.heartbeat;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.pd.RegionSettings;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TimeSource;
+import io.flaredb.server.region.RangeChangeCoordinator;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.RangeEstimator;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Splits the regions that exceed the maximum size, one at a time. Maintenance thread only. */
+final class AutoSplitter {
+    private static final Logger log = LoggerFactory.getLogger(AutoSplitter.class);
+
+    private static final Duration BUSY_BACKOFF = Duration.ofSeconds(1);
+    private static final Duration FAILURE_BACKOFF = Duration.ofSeconds(10);
+
+    private final RangeEstimator estimator;
+    private final RegionSizeTracker sizes;
+    private final RangeChangeCoordinator rangeChanges;
+    private final TimeSource clock;
+    private final LogRateLimiter failureLog = new LogRateLimiter();
+    private final Map<RegionId, Long> retryAtNanos = new HashMap<>();
+
+    AutoSplitter(
+            RangeEstimator estimator,
+            RegionSizeTracker sizes,
+            RangeChangeCoordinator rangeChanges,
+            TimeSource clock) {
+        this.estimator = estimator;
+        this.sizes = sizes;
+        this.rangeChanges = rangeChanges;
+        this.clock = clock;
+    }
+
+    /**
+     * Splits the largest region that needs and allows it, and returns false if there is none.
+     * Blocks.
+     */
+    boolean splitLargest(List<RegionPeer> led, RegionSettings settings) {
+        retryAtNanos.values().removeIf(retryAt -> clock.nanoTime() - retryAt >= 0);
+        record Candidate(RegionPeer region, long bytes) {}
+        List<Candidate> candidates =
+                led.stream()
+                        .filter(region -> !retryAtNanos.containsKey(region.id()))
+                        .map(region -> new Candidate(region, sizeBytes(region)))
+                        .filter(candidate -> candidate.bytes() > settings.getMaxSizeBytes())
+                        .sorted(Comparator.comparingLong(Candidate::bytes).reversed())
+                        .toList();
+        for (Candidate candidate : candidates) {
+            if (trySplit(candidate.region(), settings)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private long sizeBytes(RegionPeer region) {
+        RangeEstimator.Estimate estimate = sizes.estimateOf(region.descriptor());
+        return estimate == null ? 0 : estimate.bytes();
+    }
+
+    private boolean trySplit(RegionPeer region, RegionSettings settings) {
+        Duration backoff = FAILURE_BACKOFF;
+        try {
+            Bytes key = splitKey(region.range(), settings);
+            if (key != null) {
+                rangeChanges.split(region, key, true);
+                return true;
+            }
+        } catch (RegionException e) {
+            backoff = BUSY_BACKOFF;
+        } catch (RuntimeException e) {
+            if (failureLog.isDue()) {
+                log.info(
+                        "region {}: the automatic split failed and will be retried: {}",
+                        region.id(),
+                        e.getMessage());
+            }
+        }
+        retryAtNanos.put(region.id(), clock.nanoTime() + backoff.toNanos());
+        return false;
+    }
+
+    /** Returns null if the range has only one key, or only keys with one protected prefix. */
+    private @Nullable Bytes splitKey(KeyRange range, RegionSettings settings) {
+        Bytes middle =
+                estimator.middle(
+                        range, RegionSizeTracker.scanLimitBytes(settings.getMaxSizeBytes()));
+        if (middle == null) {
+            return null;
+        }
+        for (ByteString encoded :
+                settings.getProtectedPrefixesList()) { // sorted, so the shortest match is first
+            Bytes prefix = Bytes.wrap(encoded.toByteArray());
+            if (middle.startsWith(prefix)) {
+                return Stream.of(prefix, KeyRange.startingWith(prefix).endExclusive())
+                        .filter(edge -> hasKeysOnBothSides(range, edge))
+                        .findFirst()
+                        .orElse(null);
+            }
+        }
+        return middle;
+    }
+
+    private boolean hasKeysOnBothSides(KeyRange range, Bytes key) {
+        return !key.isEmpty()
+                && estimator.hasKeys(new KeyRange(range.startInclusive(), key))
+                && estimator.hasKeys(new KeyRange(key, range.endExclusive()));
+    }
+}

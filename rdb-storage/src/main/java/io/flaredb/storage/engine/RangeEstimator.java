@@ -1,0 +1,221 @@
+package io.flaredb.storage.engine;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.mutation.KeyRangeSet;
+import io.flaredb.storage.rocks.RangeCursor;
+import io.flaredb.storage.rocks.RocksStore;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.NavigableSet;
+import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
+import org.rocksdb.Range;
+import org.rocksdb.ReadOptions;
+import org.rocksdb.Slice;
+
+/**
+ * Estimates the size and the middle of the raw and CAS data in a key range.
+ *
+ * <p>A range that is within the caller's scan limit is read, because RocksDB's estimate includes
+ * deleted and overwritten entries and is coarse for memtables. Thread-safe; the methods block.
+ */
+public final class RangeEstimator {
+    private static final List<ColumnFamily> FAMILIES = List.of(ColumnFamily.RAW, ColumnFamily.CAS);
+    private static final int SAMPLES = 256;
+    private static final int MAX_BISECTIONS = 256;
+
+    /**
+     * The size of a range.
+     *
+     * @param bytes the length of the keys and values if the range was read; otherwise their size in
+     *     RocksDB, but more than the scan limit
+     * @param isExact whether the entire range was read
+     */
+    public record Estimate(long bytes, long keys, boolean isExact) {}
+
+    /** A key, and the bytes since the previous sample of its key space. */
+    private record Sample(Bytes key, long bytes) {}
+
+    private final RocksHandle rocks;
+    private final KvReader reader;
+
+    RangeEstimator(RocksHandle rocks, KvReader reader) {
+        this.rocks = rocks;
+        this.reader = reader;
+    }
+
+    /** Estimates a range's size. Reads about {@code scanLimitBytes} of each key space at most. */
+    public Estimate estimate(KeyRange range, long scanLimitBytes) {
+        return scan(range, scanLimitBytes, new ArrayList<>());
+    }
+
+    private Estimate scan(KeyRange range, long limitBytes, List<Sample> samples) {
+        Estimate raw =
+                rocks.use(store -> scanFamily(store, ColumnFamily.RAW, range, limitBytes, samples));
+        Estimate cas =
+                rocks.use(store -> scanFamily(store, ColumnFamily.CAS, range, limitBytes, samples));
+        return new Estimate(raw.bytes + cas.bytes, raw.keys + cas.keys, raw.isExact && cas.isExact);
+    }
+
+    private static Estimate scanFamily(
+            RocksStore store,
+            ColumnFamily family,
+            KeyRange range,
+            long limitBytes,
+            List<Sample> samples) {
+        long bytes = 0;
+        long keys = 0;
+        long sampledBytes = 0;
+        try (ReadOptions uncached = new ReadOptions().setFillCache(false);
+                RangeCursor cursor = new RangeCursor(store, family, range, uncached, false)) {
+            while (cursor.next()) {
+                Bytes key = Bytes.wrap(cursor.key());
+                if (bytes > limitBytes) {
+                    long total = storedBytes(store, family, range);
+                    long files = store.approximateFileBytes(family, range);
+                    long scanned =
+                            store.approximateFileBytes(
+                                    family, new KeyRange(range.startInclusive(), key));
+                    // Files are compressed, and memtables are not.
+                    double scale =
+                            (double) files / (scanned == 0 ? bytes : scanned)
+                                    + (double) (total - files) / bytes;
+                    return new Estimate(
+                            Math.max(bytes, total), Math.max(keys, (long) (keys * scale)), false);
+                }
+                bytes += key.size() + cursor.valueSize();
+                keys++;
+                if (bytes - sampledBytes >= limitBytes / SAMPLES) {
+                    samples.add(new Sample(key, bytes - sampledBytes));
+                    sampledBytes = bytes;
+                }
+            }
+        }
+        return new Estimate(bytes, keys, true);
+    }
+
+    private static long storedBytes(RocksStore store, ColumnFamily family, KeyRange range) {
+        try (Slice start = new Slice(range.startInclusive().unsafeArray());
+                Slice end = new Slice(KeyRangeSet.endOf(range).unsafeArray())) {
+            return store.approximateSizesBytes(family, List.of(new Range(start, end)))[0];
+        }
+    }
+
+    /**
+     * Returns a short key that divides the range's data about evenly, or null if the range has
+     * fewer than two keys.
+     */
+    public @Nullable Bytes middle(KeyRange range, long scanLimitBytes) {
+        Bytes first = firstKey(range);
+        Bytes last = lastKey(range);
+        if (first == null || last == null || first.compareTo(last) >= 0) {
+            return null;
+        }
+        List<Sample> samples = new ArrayList<>();
+        Bytes middle =
+                scan(range, scanLimitBytes, samples).isExact()
+                        ? median(samples, first, last)
+                        : bisect(first, last);
+        Bytes before = lastKey(new KeyRange(first, middle));
+        if (before == null) {
+            return null;
+        }
+        int shared = Arrays.mismatch(before.unsafeArray(), middle.unsafeArray());
+        return Bytes.wrap(Arrays.copyOf(middle.unsafeArray(), shared + 1));
+    }
+
+    private static Bytes median(List<Sample> samples, Bytes first, Bytes last) {
+        samples.sort(Comparator.comparing(Sample::key));
+        long remaining = samples.stream().mapToLong(Sample::bytes).sum() / 2;
+        for (Sample sample : samples) {
+            remaining -= sample.bytes();
+            if (remaining < 0 && sample.key().compareTo(first) > 0) {
+                return sample.key();
+            }
+        }
+        return last;
+    }
+
+    /**
+     * Both bounds move to existing keys, so a common prefix or a gap between keys costs one step.
+     */
+    private Bytes bisect(Bytes first, Bytes last) {
+        long half = bytesBetween(first, successor(last)) / 2;
+        Bytes best = last;
+        long bestError = Long.MAX_VALUE;
+        Bytes low = first;
+        Bytes high = last;
+        for (int i = 0;
+                i < MAX_BISECTIONS
+                        && bestError > half / 32
+                        && high != null
+                        && low.compareTo(high) < 0;
+                i++) {
+            Bytes key = firstKey(new KeyRange(between(low, high), successor(high)));
+            if (key == null) {
+                break; // deleted meanwhile
+            }
+            long excess = bytesBetween(first, key) - half;
+            if (Math.abs(excess) < bestError) {
+                best = key;
+                bestError = Math.abs(excess);
+            }
+            if (excess < 0) {
+                low = key;
+            } else {
+                high = lastKey(new KeyRange(low, key));
+            }
+        }
+        return best;
+    }
+
+    /**
+     * Returns a key above {@code low} and at most {@code high}, by halving their first difference.
+     */
+    private static Bytes between(Bytes low, Bytes high) {
+        int index = Arrays.mismatch(low.unsafeArray(), high.unsafeArray());
+        byte[] key = Arrays.copyOf(high.unsafeArray(), index + 1);
+        int lowByte = index < low.size() ? Byte.toUnsignedInt(low.unsafeArray()[index]) : -1;
+        key[index] = (byte) ((lowByte + Byte.toUnsignedInt(key[index]) + 1) / 2);
+        return Bytes.wrap(key);
+    }
+
+    private static Bytes successor(Bytes key) {
+        return Bytes.wrap(Arrays.copyOf(key.unsafeArray(), key.size() + 1));
+    }
+
+    private long bytesBetween(Bytes start, Bytes end) {
+        return reader.approximateSizesBytes(List.of(new KeyRange(start, end)))[0];
+    }
+
+    /** Returns whether the range contains a raw or CAS key. */
+    public boolean hasKeys(KeyRange range) {
+        return firstKey(range) != null;
+    }
+
+    private @Nullable Bytes firstKey(KeyRange range) {
+        return outerKeys(range, false).pollFirst();
+    }
+
+    private @Nullable Bytes lastKey(KeyRange range) {
+        return outerKeys(range, true).pollLast();
+    }
+
+    private NavigableSet<Bytes> outerKeys(KeyRange range, boolean reverse) {
+        return rocks.use(store -> {
+            NavigableSet<Bytes> keys = new TreeSet<>();
+            for (ColumnFamily family : FAMILIES) {
+                try (RangeCursor cursor = store.cursor(family, range, reverse)) {
+                    if (cursor.next()) {
+                        keys.add(Bytes.wrap(cursor.key()));
+                    }
+                }
+            }
+            return keys;
+        });
+    }
+}

@@ -1,0 +1,80 @@
+package io.flaredb.storage.engine;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.EngineFixture;
+import io.flaredb.storage.StorageOptions;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+
+final class RangeEstimatorTest extends EngineFixture {
+    private static final int KEYS = 8_000;
+    private static final long READ_ALL = 8 << 20;
+
+    @Override
+    protected StorageOptions options() {
+        return new StorageOptions(32 << 20, 32 << 20, 1 << 20);
+    }
+
+    private static Bytes key(int index) {
+        return Bytes.utf8("p".repeat(100) + "%08d".formatted(index));
+    }
+
+    /** The first quarter is raw, and the rest is in the CAS key space. */
+    private void load() {
+        Random random = new Random(1);
+        write(batch -> {
+            for (int i = 0; i < KEYS; i++) {
+                byte[] value = new byte[400];
+                random.nextBytes(value);
+                if (i < KEYS / 4) {
+                    batch.put(key(i), Bytes.wrap(value));
+                } else {
+                    batch.compareAndSwap(key(i), 0, Bytes.wrap(value));
+                }
+            }
+        });
+        put("a", "outlier");
+        put("z", "outlier");
+    }
+
+    @Test
+    void findsTheMiddleOfASmallRangeByReadingIt() {
+        load();
+
+        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, READ_ALL))
+                .isBetween(key(3_800), key(4_200));
+        assertThat(engine.rangeEstimator().estimate(KeyRange.ALL, READ_ALL).keys())
+                .isEqualTo(KEYS + 2);
+    }
+
+    @Test
+    void estimatesALargeRangeInMemtablesAndInFiles() {
+        load();
+        // The estimate for a memtable depends on the random shape of its skip list.
+        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, 1 << 17))
+                .isBetween(key(1), key(KEYS - 1));
+
+        reopen();
+
+        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, 1 << 17))
+                .isBetween(key(3_600), key(4_400));
+        assertThat(engine.rangeEstimator().estimate(KeyRange.ALL, 1 << 17).keys())
+                .isBetween(7_000L, 9_000L);
+    }
+
+    @Test
+    void ignoresDeletedAndOverwrittenEntries() {
+        put("a", "old");
+        put("b", "old");
+        reopen();
+        put("a", "newer");
+        write(batch -> batch.delete(Bytes.utf8("b")));
+
+        assertThat(engine.rangeEstimator().estimate(KeyRange.ALL, 100))
+                .isEqualTo(new RangeEstimator.Estimate(6, 1, true));
+        assertThat(engine.rangeEstimator().middle(KeyRange.ALL, 100)).isNull();
+    }
+}
