@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.auth.Role;
@@ -357,6 +358,8 @@ class RequestPathTest {
     @Test
     void servesStreamGetFromMemoryWhileAllReadThreadsAreBusy() {
         call(Transport.DIRECT, KvMethod.RAW_PUT, put(KEY));
+        store.node().engine().approximateSizesBytes(List.of(KeyRange.ALL)); // drains the buffer
+        call(Transport.DIRECT, KvMethod.RAW_GET, get(KEY)); // fills the row cache
         CountDownLatch release = new CountDownLatch(1);
         for (int i = 0; i < ReadLimits.DEFAULT.threads(); i++) {
             DirectCalls.blockReadThread(store.node(), release);

@@ -161,6 +161,34 @@ final class EntryArena {
                 && Arrays.equals(chunk(address), at, at + keySize(address), key, 0, key.length);
     }
 
+    /** Compares the sort keys of two entries. */
+    int compare(int one, int other) {
+        int at = sortKeyAt(one);
+        int otherAt = sortKeyAt(other);
+        return Arrays.compareUnsigned(
+                chunk(one),
+                at,
+                at + sortKeySize(one),
+                chunk(other),
+                otherAt,
+                otherAt + sortKeySize(other));
+    }
+
+    /** Compares the sort key of an entry with a column family and a key. */
+    int compare(int address, ColumnFamily family, byte[] key) {
+        int order = family(address).compareTo(family);
+        int at = keyAt(address);
+        return order != 0
+                ? order
+                : Arrays.compareUnsigned(
+                        chunk(address), at, at + keySize(address), key, 0, key.length);
+    }
+
+    Bytes key(int address) {
+        int at = keyAt(address);
+        return Bytes.wrap(Arrays.copyOfRange(chunk(address), at, at + keySize(address)));
+    }
+
     private int value(int address) {
         return (int) I32.get(chunk(address), offset(address) + VALUE_AT);
     }
@@ -190,9 +218,7 @@ final class EntryArena {
     }
 
     Mutation mutation(int address) {
-        int at = keyAt(address);
-        return mutation(
-                address, Bytes.wrap(Arrays.copyOfRange(chunk(address), at, at + keySize(address))));
+        return mutation(address, key(address));
     }
 
     /** Returns the entry as a mutation, reusing the caller's copy of the key. */

@@ -69,22 +69,10 @@ final class KeySorter {
     private void sortByComparing(int from, int to) {
         Integer[] boxed = new Integer[to - from];
         Arrays.setAll(boxed, i -> addresses[from + i]);
-        Arrays.sort(boxed, this::compare);
+        Arrays.sort(boxed, arena::compare);
         for (int i = 0; i < boxed.length; i++) {
             addresses[from + i] = boxed[i];
         }
-    }
-
-    private int compare(int one, int other) {
-        int at = EntryArena.sortKeyAt(one);
-        int otherAt = EntryArena.sortKeyAt(other);
-        return Arrays.compareUnsigned(
-                arena.chunk(one),
-                at,
-                at + arena.sortKeySize(one),
-                arena.chunk(other),
-                otherAt,
-                otherAt + arena.sortKeySize(other));
     }
 
     private int commonPrefixLength(int from, int to) {

@@ -17,8 +17,9 @@ import org.rocksdb.RocksDBException;
  * cheaper than a memtable insert. The buffer is drained in large sorted batches, which RocksDB
  * inserts faster, and only the last write to each key is kept.
  *
- * <p>Point reads use {@link #find}. A caller must {@link #drain} the buffer before it iterates,
- * takes a snapshot, or writes directly to RocksDB any key that may be buffered.
+ * <p>Point reads use {@link #find}, and scans use a {@link #snapshot}. A caller must {@link #drain}
+ * the buffer before it reads only RocksDB, or writes directly to RocksDB any key that may be
+ * buffered.
  *
  * <p>Each added batch becomes visible atomically, and each drain is one atomic RocksDB write.
  *
@@ -79,6 +80,18 @@ public final class WriteBuffer implements AutoCloseable {
                 : found;
     }
 
+    /** Returns the current content. Never blocks, and copies nothing. */
+    public BufferSnapshot snapshot() {
+        Tables current = tables;
+        return new BufferSnapshot(current.active, current.draining);
+    }
+
+    /** Returns whether a drain has started or finished since the snapshot was taken. */
+    public boolean hasDrainedSince(BufferSnapshot snapshot) {
+        Tables current = tables;
+        return !snapshot.hasTables(current.active, current.draining);
+    }
+
     /** See {@link WriteBufferIndex#prefetch}. */
     public void prefetch(ColumnFamily family, List<Bytes> keys) {
         Tables current = tables;
@@ -114,14 +127,21 @@ public final class WriteBuffer implements AutoCloseable {
             active.add(changes);
             bytes = active.bytes();
         }
-        if (bytes >= drainThresholdBytes && drainScheduled.compareAndSet(false, true)) {
+        if (bytes >= drainThresholdBytes) {
+            scheduleDrain();
+        }
+        return true;
+    }
+
+    /** Starts a drain in the background. Never blocks. */
+    public void scheduleDrain() {
+        if (drainScheduled.compareAndSet(false, true)) {
             try {
                 drainExecutor.execute(this::drainInBackground);
             } catch (OutOfMemoryError e) { // the drain thread could not be started
                 drainScheduled.set(false); // the next writer retries, or drains the buffer itself
             }
         }
-        return true;
     }
 
     private void drainInBackground() {

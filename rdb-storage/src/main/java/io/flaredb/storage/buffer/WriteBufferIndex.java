@@ -1,12 +1,14 @@
 package io.flaredb.storage.buffer;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.cache.KeyHash;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.mutation.Mutation;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
@@ -35,6 +37,7 @@ final class WriteBufferIndex {
     private static final VarHandle SLOT = MethodHandles.arrayElementVarHandle(long[].class);
 
     private final EntryArena arena = new EntryArena();
+    private final KeyOrderIndex order = new KeyOrderIndex(arena);
 
     /**
      * A slot is empty, or holds a key's hash in its upper half and the entry's address plus 1 in
@@ -44,6 +47,7 @@ final class WriteBufferIndex {
 
     private volatile int visibleEnd; // entries below this address are visible
 
+    private volatile int visibleKeys; // written before visibleEnd
     private int keys; // writer only
 
     @SuppressWarnings("UnusedVariable") // keeps the JIT compiler from removing the prefetch reads
@@ -60,7 +64,11 @@ final class WriteBufferIndex {
 
     /** Returns the key's latest visible mutation, or null if there is none. */
     @Nullable Mutation find(ColumnFamily family, Bytes key) {
-        int limit = visibleEnd; // read first, so that the slots include every entry below it
+        return find(family, key, visibleEnd);
+    }
+
+    /** Returns the key's latest mutation as of an earlier {@link #visibleEnd()}, or null. */
+    @Nullable Mutation find(ColumnFamily family, Bytes key, int limit) {
         if (limit == 0) {
             return null;
         }
@@ -77,6 +85,20 @@ final class WriteBufferIndex {
                 return address == EntryArena.NONE ? null : arena.mutation(address, key);
             }
         }
+    }
+
+    /** Returns the address below which the entries are visible now. */
+    int visibleEnd() {
+        return visibleEnd;
+    }
+
+    /** Returns cursors that together yield every visible key of the range. */
+    List<RunCursor> cursors(ColumnFamily family, KeyRange range, boolean reverse) {
+        List<RunCursor> cursors = new ArrayList<>();
+        for (int[] run : order.runs(visibleKeys)) {
+            cursors.add(new RunCursor(arena, run, family, range, reverse));
+        }
+        return cursors;
     }
 
     private int lastBelow(int limit, int last) {
@@ -102,6 +124,7 @@ final class WriteBufferIndex {
         for (int i = 0; i < hashes.length; i++) {
             put(table, hashes[i], changes.get(i));
         }
+        visibleKeys = keys;
         visibleEnd = arena.end();
     }
 
@@ -138,10 +161,10 @@ final class WriteBufferIndex {
                 && !matches(table[i], hash, change.family(), change.key().unsafeArray())) {
             i = i + 1 & table.length - 1;
         }
-        if (table[i] == EMPTY) {
-            keys++;
-        }
         int address = arena.append(change, address(table[i]));
+        if (table[i] == EMPTY) {
+            order.add(keys++, address);
+        }
         SLOT.setRelease(table, i, (long) hash << Integer.SIZE | address + 1);
     }
 

@@ -17,23 +17,22 @@ import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
-import io.flaredb.storage.rocks.RangeCursor;
-import io.flaredb.storage.rocks.RocksStore;
+import io.flaredb.storage.rocks.EntryCursor;
+import io.flaredb.storage.rocks.MergedSnapshot;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.BiFunction;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.Range;
-import org.rocksdb.ReadOptions;
 import org.rocksdb.Slice;
-import org.rocksdb.Snapshot;
 
 /**
  * Reads committed raw and CAS entries. {@link StorageEngine} documents the operations.
  *
  * <p>A point read checks the write buffer, then the row cache, then RocksDB. Range and multi-key
- * reads drain the write buffer and use one RocksDB snapshot. Thread-safe.
+ * reads use one {@link MergedSnapshot}. Thread-safe.
  */
 final class KvReader implements CasEvaluator.CommittedState {
     /**
@@ -49,26 +48,26 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     @Nullable Bytes get(Bytes key) {
-        byte[] value = read(ColumnFamily.RAW, key, Integer.MAX_VALUE, RocksStore::get);
+        byte[] value = read(ColumnFamily.RAW, key, Integer.MAX_VALUE, Source.ALL);
         return value == null ? null : Bytes.wrap(value);
     }
 
     @Override
     public @Nullable CasValue getVersioned(Bytes key) {
-        byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, RocksStore::get);
+        byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, Source.ALL);
         return stored == null ? null : CasRecord.decode(key, stored);
     }
 
     @Override
     public CasHeader header(Bytes key) {
-        byte[] prefix = read(ColumnFamily.CAS, key, CasRecord.MAX_HEADER_BYTES, RocksStore::get);
+        byte[] prefix = read(ColumnFamily.CAS, key, CasRecord.MAX_HEADER_BYTES, Source.ALL);
         return prefix == null ? CasHeader.ABSENT : CasRecord.header(key, prefix);
     }
 
     @Override
     public void visitVersions(KeyRange range, CasEvaluator.VersionVisitor visitor) {
-        handle.<@Nullable Void>use(store -> {
-            try (RangeCursor cursor = store.cursor(ColumnFamily.CAS, range, false)) {
+        this.<@Nullable Void>atSnapshot(snapshot -> {
+            try (EntryCursor cursor = snapshot.cursor(ColumnFamily.CAS, range, false)) {
                 boolean wanted = true;
                 while (wanted && cursor.next()) {
                     Bytes key = Bytes.wrap(cursor.key());
@@ -82,7 +81,7 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     @Nullable Bytes getLease(Bytes leaseId) {
-        byte[] stored = read(ColumnFamily.LEASES, leaseId, Integer.MAX_VALUE, RocksStore::get);
+        byte[] stored = read(ColumnFamily.LEASES, leaseId, Integer.MAX_VALUE, Source.ALL);
         return stored == null ? null : Bytes.wrap(stored);
     }
 
@@ -91,12 +90,12 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     @Nullable Bytes getFromMemory(Bytes key) {
-        byte[] value = read(ColumnFamily.RAW, key, Integer.MAX_VALUE, RocksStore::getFromMemory);
+        byte[] value = read(ColumnFamily.RAW, key, Integer.MAX_VALUE, Source.MEMORY);
         return value == null ? null : Bytes.wrap(value);
     }
 
     @Nullable CasValue getVersionedFromMemory(Bytes key) {
-        byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, RocksStore::getFromMemory);
+        byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, Source.MEMORY);
         return stored == null ? null : CasRecord.decode(key, stored);
     }
 
@@ -113,21 +112,13 @@ final class KvReader implements CasEvaluator.CommittedState {
             List<Bytes> keys,
             long maxBytes,
             BiFunction<Bytes, byte[], E> decode) {
-        return handle.use(store -> {
-            Snapshot snapshot = store.snapshot();
-            try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
-                return getAll(store, options, family, keys, maxBytes, decode);
-            } finally {
-                store.release(snapshot);
-            }
-        });
+        return atSnapshot(
+                snapshot -> getAll(key -> snapshot.get(family, key), keys, maxBytes, decode));
     }
 
     /** Reads the keys one by one, because RocksDB's multiGet reports a corrupt key as absent. */
     static <E> BatchPage<E> getAll(
-            RocksStore store,
-            ReadOptions options,
-            ColumnFamily family,
+            PointRead source,
             List<Bytes> keys,
             long maxBytes,
             BiFunction<Bytes, byte[], E> decode) {
@@ -135,7 +126,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         long bytes = 0;
         for (int i = 0; i < keys.size(); i++) {
             Bytes key = keys.get(i);
-            byte[] stored = store.get(family, options, key.unsafeArray());
+            byte[] stored = source.get(key);
             if (stored != null) {
                 bytes += key.size() + stored.length;
                 if (bytes > maxBytes && !found.isEmpty()) {
@@ -156,35 +147,36 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     <E> ScanPage<E> scan(ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
-        return handle.use(store ->
-                scan(store.cursor(family, scan.range(), scan.reverse()), family, scan, decode));
+        return atSnapshot(snapshot ->
+                scan(snapshot.cursor(family, scan.range(), scan.reverse()), family, scan, decode));
     }
 
     AppliedPage scanVersioned(RegionId region, RangeScan scan) {
-        return handle.use(store -> {
-            Snapshot snapshot = store.snapshot();
-            try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
-                long applied = RegionMetadata.readApplyState(store, options, region).appliedIndex();
-                var cursor =
-                        new RangeCursor(
-                                store, ColumnFamily.CAS, scan.range(), options, scan.reverse());
-                return new AppliedPage(
-                        scan(cursor, ColumnFamily.CAS, scan, KvReader::casEntry), applied);
-            } finally {
-                store.release(snapshot);
+        return atSnapshot(snapshot -> {
+            long applied = RegionMetadata.readAppliedIndex(snapshot, region);
+            EntryCursor cursor = snapshot.cursor(ColumnFamily.CAS, scan.range(), scan.reverse());
+            return new AppliedPage(
+                    scan(cursor, ColumnFamily.CAS, scan, KvReader::casEntry), applied);
+        });
+    }
+
+    private <T extends @Nullable Object> T atSnapshot(Function<MergedSnapshot, T> reader) {
+        return handle.<T>use(store -> {
+            try (MergedSnapshot snapshot = store.mergedSnapshot()) {
+                return reader.apply(snapshot);
             }
         });
     }
 
     /** Returns the part of the cursor's CAS record that precedes the value. */
-    private static byte[] casHeader(Bytes key, RangeCursor cursor, int size) {
+    private static byte[] casHeader(Bytes key, EntryCursor cursor, int size) {
         byte[] prefix = cursor.valuePrefix(Math.min(CasRecord.MAX_HEADER_BYTES, size));
         return Arrays.copyOf(prefix, CasRecord.headerSize(CasRecord.header(key, prefix).expiry()));
     }
 
     /** Reads a page from a cursor and closes it. */
     static <E> ScanPage<E> scan(
-            RangeCursor cursor,
+            EntryCursor cursor,
             ColumnFamily family,
             RangeScan scan,
             BiFunction<Bytes, byte[], E> decode) {
@@ -226,11 +218,11 @@ final class KvReader implements CasEvaluator.CommittedState {
             throw new IllegalArgumentException(
                     "count limit is " + limit + "; it must be at least 1");
         }
-        return handle.use(store -> count(store.cursor(family, range, false), limit));
+        return atSnapshot(snapshot -> count(snapshot.cursor(family, range, false), limit));
     }
 
     /** Counts a page from a cursor and closes it. */
-    static CountPage count(RangeCursor cursor, int limit) {
+    static CountPage count(EntryCursor cursor, int limit) {
         long count = 0;
         long skippedBytes = 0;
         try (cursor) {
@@ -271,16 +263,22 @@ final class KvReader implements CasEvaluator.CommittedState {
         });
     }
 
-    private interface PointRead {
-        byte @Nullable [] read(RocksStore store, ColumnFamily family, byte[] key);
+    interface PointRead {
+        byte @Nullable [] get(Bytes key);
+    }
+
+    private enum Source {
+        /** The write buffer and the row cache. */
+        MEMORY,
+        /** RocksDB as well. */
+        ALL
     }
 
     /**
      * @param neededBytes the length of the value's prefix that the caller needs; the result may be
      *     longer
      */
-    private byte @Nullable [] read(
-            ColumnFamily family, Bytes key, int neededBytes, PointRead onCacheMiss) {
+    private byte @Nullable [] read(ColumnFamily family, Bytes key, int neededBytes, Source source) {
         Mutation buffered = handle.buffered(family, key);
         if (buffered != null) {
             return buffered.stored();
@@ -288,12 +286,11 @@ final class KvReader implements CasEvaluator.CommittedState {
         RowCache cache = handle.cache();
         byte[] array = key.unsafeArray();
         byte[] cached = cache.get(family, array, neededBytes);
-        if (cached != null) {
+        if (cached != null || source == Source.MEMORY) {
             return cached;
         }
         long stamp = cache.stamp(family, array);
-        byte[] stored =
-                handle.<byte @Nullable []>use(store -> onCacheMiss.read(store, family, array));
+        byte[] stored = handle.<byte @Nullable []>use(store -> store.get(family, array));
         if (stored != null) {
             cache.fill(family, array, stored, stamp);
         }

@@ -74,7 +74,10 @@ public final class PinnedView implements KvView, AutoCloseable {
     public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
         return read(options ->
                 KvReader.getAll(
-                        store, options, ColumnFamily.RAW, keys, maxBytes, KvReader::rawEntry));
+                        key -> store.get(ColumnFamily.RAW, options, key.unsafeArray()),
+                        keys,
+                        maxBytes,
+                        KvReader::rawEntry));
     }
 
     @Override
@@ -95,7 +98,10 @@ public final class PinnedView implements KvView, AutoCloseable {
     public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
         return read(options ->
                 KvReader.getAll(
-                        store, options, ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry));
+                        key -> store.get(ColumnFamily.CAS, options, key.unsafeArray()),
+                        keys,
+                        maxBytes,
+                        KvReader::casEntry));
     }
 
     @Override

@@ -330,15 +330,15 @@ public final class StorageEngine implements KvView, AutoCloseable {
     }
 
     /**
-     * Reads a raw key like {@link #get}, but never reads from disk.
+     * Reads a raw key like {@link #get}, but only from the write buffer and the row cache.
      *
-     * @return null if the key is absent or the read would need the disk
+     * @return null if the key is absent or the read would need RocksDB
      */
     public @Nullable Bytes getFromMemory(Bytes key) {
         return reader.getFromMemory(key);
     }
 
-    /** Reads a CAS key without reading from disk, like {@link #getFromMemory}. */
+    /** Reads a CAS key without RocksDB, like {@link #getFromMemory}. */
     public @Nullable CasValue getVersionedFromMemory(Bytes key) {
         return reader.getVersionedFromMemory(key);
     }

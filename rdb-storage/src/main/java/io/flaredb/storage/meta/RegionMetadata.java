@@ -7,6 +7,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
+import io.flaredb.storage.rocks.MergedSnapshot;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.ByteBuffer;
@@ -61,6 +62,13 @@ public record RegionMetadata(
                 readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)),
                 new RegionVariables(variables),
                 readBounds(store, options, region));
+    }
+
+    /** Reads a region's applied index, which is 0 if it has applied nothing. */
+    public static long readAppliedIndex(MergedSnapshot snapshot, RegionId region) {
+        StateKey key = new StateKey(region, StateKey.Kind.APPLIED_INDEX);
+        byte[] stored = snapshot.get(ColumnFamily.RAFT_STATE, Bytes.wrap(key.encode()));
+        return stored == null ? 0 : StateValue.toU64(key, stored);
     }
 
     private static RegionBounds readBounds(RocksStore store, ReadOptions options, RegionId region) {

@@ -16,7 +16,7 @@ import org.rocksdb.Slice;
  * <p>The cursor starts before the first entry. It is confined to one thread and must be closed
  * before its store.
  */
-public final class RangeCursor implements AutoCloseable {
+public final class RangeCursor implements EntryCursor {
     private static final byte[] NO_BYTES = {};
 
     private final RocksStore store;
@@ -68,6 +68,7 @@ public final class RangeCursor implements AutoCloseable {
      * @return false at the end of the range
      * @throws StorageException if RocksDB cannot read the entry
      */
+    @Override
     public boolean next() {
         if (empty) {
             return false;
@@ -91,20 +92,22 @@ public final class RangeCursor implements AutoCloseable {
         return false;
     }
 
+    @Override
     public byte[] key() {
         return iterator.key();
     }
 
+    @Override
     public byte[] value() {
         return iterator.value();
     }
 
-    /** Returns the length of the current value without copying it. */
+    @Override
     public int valueSize() {
         return iterator.value(NO_BYTES);
     }
 
-    /** Returns the first {@code length} bytes of the current value, which must be that long. */
+    @Override
     public byte[] valuePrefix(int length) {
         if (length == 0) {
             return NO_BYTES;

@@ -35,7 +35,6 @@ import org.rocksdb.ColumnFamilyOptions;
 import org.rocksdb.CompactRangeOptions;
 import org.rocksdb.DBOptions;
 import org.rocksdb.FlushOptions;
-import org.rocksdb.Holder;
 import org.rocksdb.IngestExternalFileOptions;
 import org.rocksdb.Options;
 import org.rocksdb.Range;
@@ -237,25 +236,6 @@ public final class RocksStore implements AutoCloseable {
     }
 
     /**
-     * Returns the latest committed value without reading from disk. A null result is inconclusive:
-     * the key may be absent, on disk only, or have an empty value.
-     */
-    public byte @Nullable [] getFromMemory(ColumnFamily family, byte[] key) {
-        Mutation last = buffered.find(family, Bytes.wrap(key));
-        if (last != null) {
-            return last.stored();
-        }
-        Holder<byte[]> value = new Holder<>();
-        // Trust only a non-empty value. keyMayExist reports corrupt keys as absent, and returns a
-        // spurious empty value if an SST index is not cached (facebook/rocksdb issue 12921).
-        if (!rocks.keyMayExist(handle(family), key, value)) {
-            return null;
-        }
-        byte[] found = value.getValue();
-        return found == null || found.length == 0 ? null : found;
-    }
-
-    /**
      * Reads from RocksDB with the given options, such as a {@link #snapshot}. Bypasses the write
      * buffer.
      */
@@ -278,7 +258,7 @@ public final class RocksStore implements AutoCloseable {
         return rocks.newIterator(handle(family), options);
     }
 
-    /** Opens a cursor that sees every write committed so far. The caller must close it. */
+    /** Drains the write buffer and opens a cursor. The caller must close it. */
     public RangeCursor cursor(ColumnFamily family, KeyRange range, boolean reverse) {
         return new RangeCursor(this, family, range, readLatest, reverse);
     }
@@ -318,6 +298,12 @@ public final class RocksStore implements AutoCloseable {
         return true;
     }
 
+    /** Returns a short-lived view of every write committed so far. The caller must close it. */
+    public MergedSnapshot mergedSnapshot() {
+        return MergedSnapshot.take(this, buffered);
+    }
+
+    /** Drains the write buffer and takes a RocksDB snapshot, which may be held for long. */
     public Snapshot snapshot() {
         drainBeforeRead();
         return rocks.getSnapshot();

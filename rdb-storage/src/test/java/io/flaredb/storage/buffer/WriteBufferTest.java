@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.Mutation;
 import java.nio.ByteBuffer;
@@ -102,6 +103,31 @@ class WriteBufferTest {
         buffer.drain();
         assertThat(find("a")).isNull();
         assertThat(find("b")).isNull();
+    }
+
+    @Test
+    void snapshotDuringADrainMergesBothTables() throws RocksDBException {
+        List<BufferSnapshot> taken = new ArrayList<>();
+        buffer =
+                new WriteBuffer(
+                        _ -> {
+                            buffer.add(List.of(deletion("b"), raw("c", "2")));
+                            taken.add(buffer.snapshot());
+                        },
+                        NO_AUTO_DRAIN);
+        buffer.add(List.of(raw("a", "1"), raw("b", "1"), raw("d", "1")));
+        BufferSnapshot before = buffer.snapshot();
+        assertThat(buffer.hasDrainedSince(before)).isFalse();
+        buffer.drain();
+        assertThat(buffer.hasDrainedSince(before)).isTrue();
+        assertThat(buffer.hasDrainedSince(taken.getFirst())).isTrue();
+        BufferSnapshot.Cursor cursor =
+                taken.getFirst().cursor(ColumnFamily.RAW, KeyRange.ALL, true);
+        List<String> found = new ArrayList<>();
+        for (Mutation next = cursor.next(); next != null; next = cursor.next()) {
+            found.add(text(next));
+        }
+        assertThat(found).containsExactly("d=1", "c=2", "b-", "a=1");
     }
 
     @Test

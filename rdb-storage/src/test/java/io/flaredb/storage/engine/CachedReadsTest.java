@@ -44,7 +44,7 @@ final class CachedReadsTest extends EngineFixture {
                 writeBypassingCache(rocks, family, 1);
             }
             assertThat(reader.get(KEY)).isEqualTo(stored(1));
-            assertThat(reader.getVersionedFromMemory(KEY)).isEqualTo(record(1));
+            assertThat(reader.getVersioned(KEY)).isEqualTo(record(1));
             for (ColumnFamily family : new ColumnFamily[] {ColumnFamily.RAW, ColumnFamily.CAS}) {
                 writeBypassingCache(rocks, family, 2);
             }
@@ -185,8 +185,6 @@ final class CachedReadsTest extends EngineFixture {
         assertThatThrownBy(() -> engine.get(KEY))
                 .isInstanceOf(IllegalStateException.class)
                 .hasMessageEndingWith("is closed");
-        assertThatThrownBy(() -> engine.getFromMemory(KEY))
-                .isInstanceOf(IllegalStateException.class)
-                .hasMessageEndingWith("is closed");
+        assertThat(engine.getFromMemory(KEY)).isNull();
     }
 }

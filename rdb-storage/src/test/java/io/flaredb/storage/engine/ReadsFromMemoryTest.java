@@ -8,7 +8,7 @@ import io.flaredb.storage.cas.CasValue;
 import org.junit.jupiter.api.Test;
 import org.rocksdb.RocksDBException;
 
-/** Tests memory-only reads of entries whose SST files are not cached yet. */
+/** Tests memory-only reads of entries that are not in the row cache yet. */
 final class ReadsFromMemoryTest extends EngineFixture {
     private static final int RECORDS = 1_000;
 
@@ -48,6 +48,12 @@ final class ReadsFromMemoryTest extends EngineFixture {
 
         assertThat(engine.getFromMemory(Bytes.utf8("k"))).isNull();
         assertThat(engine.get(Bytes.utf8("k"))).isEqualTo(Bytes.EMPTY);
+    }
+
+    @Test
+    void doesNotProbeTheMemtable() {
+        put("k", "v");
+        assertThat(engine.getFromMemory(Bytes.utf8("k"))).isNull();
     }
 
     private void compactAndReopen() throws RocksDBException {
