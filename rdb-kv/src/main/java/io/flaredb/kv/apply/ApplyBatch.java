@@ -45,7 +45,8 @@ public final class ApplyBatch implements AutoCloseable {
     private final LeaseExecutor leases;
     private final CommandExecutor executor;
     private @Nullable SessionDelta delta; // null until a command uses a session
-    private long index;
+    private long index; // as in watch positions
+
     private long position;
     private boolean committed;
 
@@ -81,7 +82,7 @@ public final class ApplyBatch implements AutoCloseable {
      */
     public ApplyBatch beginEntry(long index) {
         storage.advanceTo(index);
-        this.index = index;
+        this.index = index + storage.variable(RegionVariable.HISTORY_OFFSET);
         this.position = index * RaftCommand.Batch.MAX_PARTS;
         return this;
     }
@@ -149,7 +150,7 @@ public final class ApplyBatch implements AutoCloseable {
 
     /** Returns the executor for a batch whose only entry is a {@link RaftCommand.RangeChange}. */
     RangeChangeExecutor rangeChanges(ReplicaStorage replicas, RegionId region) {
-        return new RangeChangeExecutor(replicas, region, storage, sessions, transactions);
+        return new RangeChangeExecutor(replicas, region, storage, sessions, transactions, observer);
     }
 
     /**

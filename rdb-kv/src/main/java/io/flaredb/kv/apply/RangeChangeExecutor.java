@@ -1,5 +1,7 @@
 package io.flaredb.kv.apply;
 
+import org.jspecify.annotations.Nullable;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.MergeSource;
@@ -33,7 +35,7 @@ record RangeChangeExecutor(
         RegionId region,
         StorageBatch batch,
         SessionStore sessions,
-        TransactionTable transactions) {
+        TransactionTable transactions, @Nullable ApplyObserver observer) {
 
     /** Returns false if the entry has no effect. That depends only on this region's state. */
     boolean execute(RaftCommand.RangeChange command) {
@@ -62,14 +64,10 @@ record RangeChangeExecutor(
         long version = state.bounds().version() + 1;
         batch.advanceBounds(
                 new RegionBounds(version, new KeyRange(range.startInclusive(), split.key())));
-        batch.setNeighborState(
-                split.child(),
-                state.withBounds(
-                        new RegionBounds(
-                                version, new KeyRange(split.key(), range.endExclusive()))));
+        KeyRange right = new KeyRange(split.key(), range.endExclusive()); batch.setNeighborState(split.child(), state.withBounds(new RegionBounds(version, right)));
         // Neither results nor commit records contain their keys, so both halves get all of them.
         copy(ColumnFamily.REQUESTS, split.child());
-        copy(ColumnFamily.TRANSACTIONS, split.child());
+        copy(ColumnFamily.TRANSACTIONS, split.child()); if (observer != null && state.isWatched()) { observer.beforeSplit(batch, split.child(), right); }
         return true;
     }
 
@@ -149,20 +147,20 @@ record RangeChangeExecutor(
                                 source.bounds().range().endExclusive())));
         batch.inheritVersions(source);
         for (RegionVariable variable : RegionVariable.values()) {
-            batch.raise(variable, inherited(variable, source));
+            batch.raise(variable, inherited(variable, source, target));
         }
         batch.writeRegionState(sessions.mergeWith(expected.id()));
         new TransactionTable(storage, expected.id()).commits().forEach(transactions::addCommit);
         rebaseDeadlines(
-                source.bounds().range(), source.regionTimeMillis(), target.regionTimeMillis());
+                source.bounds().range(), source.regionTimeMillis(), target.regionTimeMillis()); if (observer != null && batch.applyState().isWatched()) { observer.beforeMerge(batch, expected.id()); }
     }
 
     /** Returns the value that the merged region must have at least. */
-    private static long inherited(RegionVariable variable, ApplyState source) {
+    private static long inherited(RegionVariable variable, ApplyState source, ApplyState target) {
         return switch (variable) {
             case LEASE_SEQUENCE, WATCHED, CUT_TIMESTAMP, RESTORE_ATTEMPT ->
                     source.variables().get(variable);
-            case REGION_TIME,
+            case HISTORY_OFFSET -> Math.max(0, source.historyIndex() - target.appliedIndex()); case REGION_TIME,
                     RESTORE_PHASE,
                     RESTORE_BACKUP,
                     MERGE_PHASE,

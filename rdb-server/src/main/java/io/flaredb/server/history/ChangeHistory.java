@@ -1,5 +1,8 @@
 package io.flaredb.server.history;
 
+import io.flaredb.bytes.Bytes;
+import com.google.common.collect.Comparators;
+
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyObserver;
 import io.flaredb.kv.apply.KvChange;
@@ -28,7 +31,7 @@ public final class ChangeHistory implements ApplyObserver {
             return new Head(
                     state.versionBase(),
                     state.bounds().version(),
-                    HistoryPosition.afterEntry(state.appliedIndex()));
+                    HistoryPosition.afterEntry(state.historyIndex()));
         }
     }
 
@@ -42,7 +45,7 @@ public final class ChangeHistory implements ApplyObserver {
     private volatile @Nullable StoredHistory stored; // null until the region is watched
     private volatile Head head = Head.of(ApplyState.NONE);
     private volatile boolean recording;
-    private List<HistoryEvent> uncommitted = List.of();
+    private List<HistoryEvent> uncommitted = List.of(); private boolean merging;
 
     /** Creates a history that is not recording. */
     public ChangeHistory(ReplicaStorage storage, RegionId region, HistoryRetention retention) {
@@ -76,7 +79,7 @@ public final class ChangeHistory implements ApplyObserver {
     }
 
     private void load(ApplyState state) {
-        StoredHistory loaded = new StoredHistory(storage, region, state.appliedIndex());
+        StoredHistory loaded = new StoredHistory(storage, region, state.historyIndex());
         stored = loaded;
         cache.restartAt(loaded.end());
         retention.register(this);
@@ -88,18 +91,29 @@ public final class ChangeHistory implements ApplyObserver {
         cache.close();
     }
 
-    @Override
-    public void beforeCommit(StorageBatch batch, List<KvChange> changes) {
+    @Override public void beforeSplit(StorageBatch batch, RegionId child, KeyRange childRange) { InheritedHistory inherited = new InheritedHistory(storage); inherited.add(region, childRange);
+var origin = new TrimSummary.Origin(region, Head.of(batch.applyState()).position());
+batch.writeRegionState(inherited.replace(new StoredHistory(storage, child, 0), origin)); }
+
+@Override public void beforeMerge(StorageBatch batch, RegionId source) { InheritedHistory inherited = new InheritedHistory(storage);
+for (RegionId each : List.of(region, source)) { inherited.add(each, storage.applyState(each).bounds().range()); }
+ApplyState merged = batch.applyState(); Bytes end = merged.bounds().range().endExclusive();
+if (!end.isEmpty()) { // the children of earlier splits may still read here
+inherited.exclude(new KeyRange(end, Bytes.EMPTY), Head.of(merged).position()); }
+batch.writeRegionState(inherited.replace(recording ? stored() : new StoredHistory(storage, region, 0), TrimSummary.Origin.NONE)); merging = true; }
+
+@Override
+    public void beforeCommit(StorageBatch batch, List<KvChange> changes) { if (merging) { return; }
         if (!recording) {
             load(batch.applyState());
         }
-        uncommitted = HistoryEvent.of(changes);
+        uncommitted = HistoryEvent.of(region, changes);
         batch.writeRegionState(stored().append(uncommitted, retention.nowMillis()));
     }
 
     @Override
     public void onApplied(ApplyState state, List<KvChange> changes) {
-        cache.append(uncommitted);
+        if (merging) { merging = false; restartAt(state); return; } cache.append(uncommitted);
         uncommitted = List.of();
         stored().onCommitted();
         publish(state);
@@ -117,8 +131,19 @@ public final class ChangeHistory implements ApplyObserver {
 
     /** Returns whether a change in a range, at or after a position, may be gone. Never blocks. */
     public boolean hasGap(KeyRange range, HistoryPosition from) {
-        return from.isBefore(cache.start()) && stored().hasGap(range, from);
-    }
+        return from.isBefore(cache.start()) && locate(range, from, head.position()) == null; }
+
+/** A history that has all changes of a range from some position until another. */
+private record Segment(StoredHistory history, HistoryPosition until) {}
+
+/** A child inherits only the newest changes. It reads older ones from its ancestors on this store. */
+private @Nullable Segment locate(KeyRange range, HistoryPosition from, HistoryPosition until) { Segment segment = new Segment(stored(), until);
+while (segment.history().hasGap(range, from)) { TrimSummary.Origin origin = segment.history().summary().origin(); ChangeHistory parent = retention.find(origin.parent());
+if (parent == null || !from.isBefore(origin.split()) || segment.history().hasGap(range, origin.split())) { return null; }
+segment = new Segment(parent.stored(), Comparators.min(segment.until(), origin.split())); }
+return segment; }
+
+RegionId region() { return region; }
 
     /**
      * Returns the first events between two positions, in order. Never blocks.
@@ -141,7 +166,7 @@ public final class ChangeHistory implements ApplyObserver {
      */
     public @Nullable HistoryPage readStored(
             KeyRange range, HistoryPosition from, HistoryPosition until, int maxBytes) {
-        return stored().read(range, from, until, maxBytes);
+        Segment segment = locate(range, from, until); return segment == null ? null : segment.history().read(range, from, segment.until(), maxBytes);
     }
 
     StoredHistory stored() {

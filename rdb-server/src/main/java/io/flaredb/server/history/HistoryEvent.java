@@ -1,5 +1,7 @@
 package io.flaredb.server.history;
 
+import io.flaredb.storage.RegionId;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
@@ -11,23 +13,25 @@ import org.jspecify.annotations.Nullable;
 /**
  * A change with its position in the history of a region.
  *
- * @param ordinal the number of earlier changes of the same log entry
+ * @param ordinal the number of earlier changes of the same log entry. The high bits identify the region, so that merged histories have no two events at one position
  * @param lastOfEntry whether the log entry has no later change
  */
-public record HistoryEvent(KvChange change, int ordinal, boolean lastOfEntry) {
+public record HistoryEvent(KvChange change, long ordinal, boolean lastOfEntry) {
     /** The approximate heap size of an event and its change, without the key and the value. */
     private static final long OVERHEAD_BYTES = 160;
 
-    /** Numbers the changes of complete log entries. */
-    static List<HistoryEvent> of(List<KvChange> changes) {
+    private static final int COUNT_BITS = 24;
+
+/** Numbers the changes of complete log entries. */
+    static List<HistoryEvent> of(RegionId region, List<KvChange> changes) {
         List<HistoryEvent> events = new ArrayList<>(changes.size());
-        int ordinal = 0;
+        long first = (region.value() - 1) << COUNT_BITS; long ordinal = first;
         for (int i = 0; i < changes.size(); i++) {
             KvChange change = changes.get(i);
             boolean last =
                     i + 1 == changes.size() || changes.get(i + 1).logIndex() != change.logIndex();
             events.add(new HistoryEvent(change, ordinal, last));
-            ordinal = last ? 0 : ordinal + 1;
+            ordinal = last ? first : ordinal + 1;
         }
         return events;
     }

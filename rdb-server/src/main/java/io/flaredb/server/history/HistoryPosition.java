@@ -3,13 +3,13 @@ package io.flaredb.server.history;
 import java.nio.ByteBuffer;
 
 /**
- * A point in the sequence of a region's changes. It is the same on all replicas.
+ * A point in the sequence of a region's changes. It is the same on all replicas, and stays valid for its keys through splits and merges.
  *
- * @param logIndex the log entry of the first change after this point
- * @param ordinal the number of changes of that entry before this point
+ * @param logIndex the log entry of the first change after this point, plus the region's history offset
+ * @param ordinal see {@link HistoryEvent}; 0 precedes all changes with this index
  */
-public record HistoryPosition(long logIndex, int ordinal) implements Comparable<HistoryPosition> {
-    static final int BYTES = Long.BYTES + Integer.BYTES;
+public record HistoryPosition(long logIndex, long ordinal) implements Comparable<HistoryPosition> {
+    static final int BYTES = 2 * Long.BYTES;
 
     /** Returns the position after all changes of a log entry. */
     public static HistoryPosition afterEntry(long logIndex) {
@@ -17,12 +17,12 @@ public record HistoryPosition(long logIndex, int ordinal) implements Comparable<
     }
 
     static HistoryPosition readFrom(ByteBuffer in) {
-        return new HistoryPosition(in.getLong(), in.getInt());
+        return new HistoryPosition(in.getLong(), in.getLong());
     }
 
     /** Writes a form whose byte order is the order of the positions. */
     void writeTo(ByteBuffer out) {
-        out.putLong(logIndex).putInt(ordinal);
+        out.putLong(logIndex).putLong(ordinal);
     }
 
     public boolean isBefore(HistoryPosition other) {
@@ -33,6 +33,6 @@ public record HistoryPosition(long logIndex, int ordinal) implements Comparable<
     public int compareTo(HistoryPosition other) {
         return logIndex != other.logIndex
                 ? Long.compareUnsigned(logIndex, other.logIndex)
-                : Integer.compareUnsigned(ordinal, other.ordinal);
+                : Long.compareUnsigned(ordinal, other.ordinal);
     }
 }

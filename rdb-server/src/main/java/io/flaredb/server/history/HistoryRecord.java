@@ -14,7 +14,7 @@ import java.util.List;
  *
  * <pre>
  * record: end offset u64 | time u64 | event...
- * event:  type u8 | last of entry u8 | log index u64 | ordinal u32 | version u64 | key | value
+ * event:  type u8 | last of entry u8 | log index u64 | ordinal u64 | version u64 | key | value
  * </pre>
  *
  * A key or a value is a u32 length and the bytes. A range deletion stores its bounds in them.
@@ -26,7 +26,7 @@ import java.util.List;
 record HistoryRecord(long endOffset, long timeMillis, List<HistoryEvent> events) {
     static final int HEADER_BYTES = 16;
 
-    private static final int EVENT_HEADER_BYTES = 30;
+    private static final int EVENT_HEADER_BYTES = 34;
     private static final byte PUT = 1;
     private static final byte DELETE = 2;
     private static final byte EXPIRE = 3;

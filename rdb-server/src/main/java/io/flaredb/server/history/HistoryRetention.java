@@ -1,5 +1,8 @@
 package io.flaredb.server.history;
 
+import io.flaredb.storage.RegionId;
+import org.jspecify.annotations.Nullable;
+
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
@@ -110,7 +113,10 @@ public final class HistoryRetention implements AutoCloseable {
         }
     }
 
-    void unregister(ChangeHistory history) {
+    /** Returns the history of a replica on this store, or null if there is none. */
+@Nullable ChangeHistory find(RegionId region) { return histories.stream().filter(each -> each.region().equals(region)).findAny().orElse(null); }
+
+void unregister(ChangeHistory history) {
         histories.remove(history);
     }
 

@@ -1,5 +1,7 @@
 package io.flaredb.server.watch;
 
+import io.flaredb.server.region.RegionErrors;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.server.admission.ReadPool;
@@ -54,7 +56,7 @@ final class WatchPageReader {
         return HistoryPosition.afterEntry(
                 Math.max(
                         engine.appliedIndex(peer.id()),
-                        engine.replicas().log(peer.id()).lastIndex()));
+                        engine.replicas().log(peer.id()).lastIndex()) + engine.applyState(peer.id()).historyOffset());
     }
 
     /**
@@ -65,7 +67,9 @@ final class WatchPageReader {
     CompletableFuture<Page> read(RegionPeer peer, KeyRange range, int maxBytes) {
         int limit = Math.clamp(maxBytes / Watcher.EVENT_OVERHEAD_BYTES, 1, 1_000);
         RangeScan scan = new RangeScan(range, limit, maxBytes);
-        return submit(peer, () -> toPage(engine.scanVersioned(peer.id(), scan)));
+        return submit(peer, () -> { long offset = engine.applyState(peer.id()).historyOffset(); AppliedPage read = engine.scanVersioned(peer.id(), scan);
+if (offset != engine.applyState(peer.id()).historyOffset()) { throw RegionErrors.serverIsBusy(); // a merge is ending the watch
+} return toPage(read, offset); });
     }
 
     /** Reads the first page of a backlog. The result is empty if there is a gap. Never blocks. */
@@ -104,7 +108,7 @@ final class WatchPageReader {
         }
     }
 
-    private static Page toPage(AppliedPage read) {
+    private static Page toPage(AppliedPage read, long historyOffset) {
         long sizeBytes = 0;
         for (CasEntry entry : read.page().entries()) {
             sizeBytes += Watcher.EVENT_OVERHEAD_BYTES + entry.key().size() + entry.value().size();
@@ -112,7 +116,7 @@ final class WatchPageReader {
         return new Page(
                 read.page().entries(),
                 read.page().resumeKey(),
-                HistoryPosition.afterEntry(read.appliedIndex()),
+                HistoryPosition.afterEntry(read.appliedIndex() + historyOffset),
                 sizeBytes);
     }
 }

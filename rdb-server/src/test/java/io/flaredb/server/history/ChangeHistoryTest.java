@@ -86,7 +86,7 @@ class ChangeHistoryTest {
                 batch.commit();
                 history.onApplied(batch.applyState(), changes);
             }
-            return HistoryEvent.of(changes);
+            return HistoryEvent.of(region, changes);
         }
 
         @Nullable List<HistoryEvent> read(KeyRange range, HistoryPosition from) {
@@ -209,7 +209,7 @@ class ChangeHistoryTest {
                         new KvChange.Delete(1, utf8("b"), 2),
                         new KvChange.Expire(2, utf8("c"), 3),
                         new KvChange.DeleteRange(3, KeyRange.startingWith(utf8("d"))));
-        HistoryRecord record = new HistoryRecord(7, 8, HistoryEvent.of(changes));
+        HistoryRecord record = new HistoryRecord(7, 8, HistoryEvent.of(new RegionId(9), changes));
         byte[] stored = record.encode();
 
         assertThat(HistoryRecord.decode(Bytes.wrap(stored))).isEqualTo(record);

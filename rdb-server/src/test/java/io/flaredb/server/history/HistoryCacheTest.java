@@ -1,5 +1,7 @@
 package io.flaredb.server.history;
 
+import io.flaredb.storage.RegionId;
+
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
@@ -25,7 +27,7 @@ class HistoryCacheTest {
     private void append(HistoryCache history, int changes) {
         index++;
         KvChange put = new KvChange.Put(index, Bytes.utf8("k"), 1, Bytes.wrap(new byte[839]));
-        history.append(HistoryEvent.of(Collections.nCopies(changes, put)));
+        history.append(HistoryEvent.of(new RegionId(1), Collections.nCopies(changes, put)));
     }
 
     private static @Nullable List<HistoryEvent> readFrom(

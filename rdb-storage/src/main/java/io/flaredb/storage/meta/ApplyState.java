@@ -65,4 +65,10 @@ public record ApplyState(
                 variables.with(RegionVariable.MERGE_PHASE, phase.ordinal()),
                 bounds);
     }
+
+/** See {@link RegionVariable#HISTORY_OFFSET}. */
+public long historyOffset() { return variables.get(RegionVariable.HISTORY_OFFSET); }
+
+/** Returns the applied index as it appears in watch positions. */
+public long historyIndex() { return appliedIndex + historyOffset(); }
 }

@@ -61,7 +61,7 @@ public final class CursorCodec {
         out.writeUInt64NoTag(subrange.regionId());
         out.writeUInt64NoTag(subrange.versionBase());
         out.writeUInt64NoTag(subrange.index());
-        out.writeUInt32NoTag(subrange.ordinal());
+        out.writeUInt64NoTag(subrange.ordinal());
         Bytes scanFrom = subrange.scanFrom();
         out.writeBoolNoTag(scanFrom != null);
         if (scanFrom != null) {
@@ -119,8 +119,7 @@ public final class CursorCodec {
                             range,
                             in.readUInt64(),
                             in.readUInt64(),
-                            in.readUInt64(),
-                            in.readUInt32(),
+                            in.readUInt64(), in.readUInt64(),
                             in.readBool() ? readBound(in) : null);
             Bytes scanFrom = subrange.scanFrom();
             if (range.isEmpty()

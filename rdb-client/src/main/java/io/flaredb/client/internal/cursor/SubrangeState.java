@@ -7,9 +7,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * The progress of a watch in the part of its range that one region serves.
  *
- * @param regionId the region to which the position refers, or 0 if there is no position yet
+ * @param regionId the region that reported the position, or 0 if there is no position yet
  * @param index the log index of the first change that has not been delivered
- * @param ordinal the number of changes of that log entry that precede this change
+ * @param ordinal orders the changes with this index
  * @param scanFrom the smallest key whose current state has not been delivered, or null if no scan
  *     is in progress
  */
@@ -18,7 +18,7 @@ public record SubrangeState(
         long regionId,
         long versionBase,
         long index,
-        int ordinal,
+        long ordinal,
         @Nullable Bytes scanFrom) {
     /** Returns the state of a subrange that starts at the present, with or without a scan. */
     public static SubrangeState unpositioned(KeyRange range, boolean scan) {

@@ -1,5 +1,10 @@
 package io.flaredb.client.internal.watcher;
 
+import java.util.TreeMap;
+import io.flaredb.raft.Entry;
+import java.util.Map;
+import java.util.NavigableMap;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
@@ -64,7 +69,10 @@ public final class RangeWatcher implements WatchConsumer.Source {
     /** After this many steps, a watcher yields its thread if other watchers are waiting. */
     private static final int STEPS_BEFORE_YIELD = 64;
 
-    private final WatchManager manager;
+    /** The number of boundaries in a cursor that merges may have removed. */
+static final int MAX_MERGED_BOUNDARIES = 256;
+
+private final WatchManager manager;
     private final WatchTransport transport;
     private final KeyRange range;
     private final WatchOptions options;
@@ -84,7 +92,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
     private final List<Runnable> afterEstablishment = new ArrayList<>();
     private @Nullable WatchProgress progress;
     private boolean progressChanged;
-    private int unopenedSubranges;
+    private final NavigableMap<Bytes, Subrange> subranges = new TreeMap<>(); private int mergedBoundaries; private int unopenedSubranges;
     private int disconnectedSubranges;
 
     RangeWatcher(
@@ -180,14 +188,15 @@ public final class RangeWatcher implements WatchConsumer.Source {
         private final Bytes start;
         private final boolean fromCursor;
         private boolean opened; // at least once
-        private boolean disconnected;
+        private boolean disconnected; private @Nullable RegionStream serving; // the stream whose next response is awaited
+
         private @Nullable Backoff backoff; // null while the stream works
         private @Nullable Deadline rejectionDeadline;
 
         Subrange(Bytes start, boolean fromCursor) {
             this.start = start;
             this.fromCursor = fromCursor;
-            unopenedSubranges++;
+            unopenedSubranges++; subranges.put(start, this);
         }
 
         /** Splits the subrange first, so that the streams of all regions open in parallel. */
@@ -195,7 +204,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
             then(
                     manager.backend().kv().locate(start, deadline),
                     region -> {
-                        requireRegionBoundary(region);
+                        countMergedBoundary(region);
                         splitAtEndOf(region, deadline);
                         open(deadline);
                     },
@@ -203,17 +212,11 @@ public final class RangeWatcher implements WatchConsumer.Source {
         }
 
         /**
-         * Prevents a forged cursor from opening many streams to one region. Regions do not merge,
-         * so each boundary of a genuine cursor is still the boundary of a region.
-         */
-        private void requireRegionBoundary(RegionRef region) {
+         * Prevents a forged cursor from opening many streams to one region. */ private void countMergedBoundary(RegionRef region) {
             if (fromCursor
                     && !opened
                     && !start.equals(range.startInclusive())
-                    && !start.equals(region.range().startInclusive())) {
-                throw new InvalidRequestException(
-                        "the cursor does not match the cluster's regions: no region starts at %s; start without a cursor"
-                                .formatted(start));
+                    && !start.equals(region.range().startInclusive()) && ++mergedBoundaries > MAX_MERGED_BOUNDARIES) { throw new InvalidRequestException("the cursor does not match the cluster's regions: more than %d of its regions no longer exist; start without a cursor".formatted(MAX_MERGED_BOUNDARIES));
             }
         }
 
@@ -263,30 +266,38 @@ public final class RangeWatcher implements WatchConsumer.Source {
 
         private void onResponse(RegionStream stream, WatchRegionResponse response) {
             progressChanged = true;
-            // A position has no meaning in the log of another region.
-            if (response.getHistoryLost()
-                    || progress().subrange(start).regionId() != stream.region().regionId()) {
+            serving = null; if (response.getHistoryLost()) {
                 release(stream);
                 progress().resync(start);
                 reconnect();
                 return;
             }
-            then(
+            if (unite(stream, response, subranges.lowerEntry(start)) || unite(stream, response, subranges.higherEntry(start))) { return; }
+serving = stream; then(
                     stream.next(),
-                    next -> {
+                    next -> { if (serving != stream) { return; }
                         if (!next.getHistoryLost()) {
                             backoff = null;
                         }
                         onResponse(stream, next);
                     },
                     failure -> {
-                        release(stream);
-                        onFailure(failure);
+                        if (serving == stream) { serving = null; release(stream);
+                        onFailure(failure); }
                     });
             progress().advance(start, response);
         }
 
-        private void onFailure(Throwable failure) {
+        /** Replaces two streams to a merged region with one, as soon as their positions meet. */
+private boolean unite(RegionStream stream, WatchRegionResponse response, Map.@Nullable Entry<Bytes, Subrange> adjacent) {
+if (adjacent == null) { return false; }
+Subrange neighbor = adjacent.getValue(); RegionStream other = neighbor.serving;
+if (other == null || other.region().regionId() != stream.region().regionId() || !progress().advanceAndUnite(start, response, neighbor.start)) { return false; }
+neighbor.serving = null; release(other); release(stream);
+boolean isLeft = start.compareTo(neighbor.start) < 0;
+subranges.remove(isLeft ? neighbor.start : start); (isLeft ? this : neighbor).connect(reconnectDeadline()); return true; }
+
+private void onFailure(Throwable failure) {
             FlareDbException cause = isEstablished() ? asTransient(failure) : null;
             if (cause == null) {
                 fail(failure);

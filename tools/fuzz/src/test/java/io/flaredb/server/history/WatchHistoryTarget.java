@@ -1,5 +1,7 @@
 package io.flaredb.server.history;
 
+import io.flaredb.storage.RegionId;
+
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -22,7 +24,7 @@ public final class WatchHistoryTarget implements FuzzTarget {
                         new KvChange.Put(2, utf8("a"), 1, utf8("value")),
                         new KvChange.Delete(2, utf8("b"), 2),
                         new KvChange.Expire(3, utf8("c"), 3));
-        HistoryRecord record = new HistoryRecord(1, 2, HistoryEvent.of(changes));
+        HistoryRecord record = new HistoryRecord(1, 2, HistoryEvent.of(new RegionId(1), changes));
         TrimSummary summary = new TrimSummary(START);
         summary.add(record);
         return List.of(record.encode(), summary.encode());
