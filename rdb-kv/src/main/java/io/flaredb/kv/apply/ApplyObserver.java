@@ -1,8 +1,7 @@
 package io.flaredb.kv.apply;
 
-import io.flaredb.storage.RegionId;
 import io.flaredb.bytes.KeyRange;
-
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.ApplyState;
 import java.util.List;
@@ -20,11 +19,11 @@ public interface ApplyObserver {
     /** Lets the observer add its own writes to the batch that {@link #onApplied} reports next. */
     default void beforeCommit(StorageBatch batch, List<KvChange> changes) {}
 
-/** Precedes {@link #beforeCommit} for a split, which is the only entry of its batch. */
-default void beforeSplit(StorageBatch batch, RegionId child, KeyRange childRange) {}
+    /** Precedes {@link #beforeCommit} for a split, which is the only entry of its batch. */
+    default void beforeSplit(StorageBatch batch, RegionId child, KeyRange childRange) {}
 
-/** Precedes {@link #beforeCommit} for a merge, which is the only entry of its batch. */
-default void beforeMerge(StorageBatch batch, RegionId source) {}
+    /** Precedes {@link #beforeCommit} for a merge, which is the only entry of its batch. */
+    default void beforeMerge(StorageBatch batch, RegionId source) {}
 
     /**
      * Reports a committed batch, starting with the one that marks the region. Called on the apply

@@ -220,8 +220,7 @@ public final class KvStateMachine {
             }
             switch (command) {
                 case RaftCommand.Split split -> admin.split(split, index, batch::commit);
-                case RaftCommand.Merge(var step, var source)
-                        when step == RaftCommand.Merge.Step.COMMIT -> {
+                case RaftCommand.Merge(var step, var source) when step.commits() -> {
                     admin.beforeMerge(source.id());
                     batch.commit();
                     sessions.invalidate();

@@ -1,7 +1,5 @@
 package io.flaredb.kv.apply;
 
-import org.jspecify.annotations.Nullable;
-
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.MergeSource;
@@ -25,6 +23,7 @@ import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import java.nio.ByteBuffer;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Executes a split or a merge step as the only entry of a batch. User keys stay where they are,
@@ -35,7 +34,8 @@ record RangeChangeExecutor(
         RegionId region,
         StorageBatch batch,
         SessionStore sessions,
-        TransactionTable transactions, @Nullable ApplyObserver observer) {
+        TransactionTable transactions,
+        @Nullable ApplyObserver observer) {
 
     /** Returns false if the entry has no effect. That depends only on this region's state. */
     boolean execute(RaftCommand.RangeChange command) {
@@ -64,10 +64,14 @@ record RangeChangeExecutor(
         long version = state.bounds().version() + 1;
         batch.advanceBounds(
                 new RegionBounds(version, new KeyRange(range.startInclusive(), split.key())));
-        KeyRange right = new KeyRange(split.key(), range.endExclusive()); batch.setNeighborState(split.child(), state.withBounds(new RegionBounds(version, right)));
+        KeyRange right = new KeyRange(split.key(), range.endExclusive());
+        batch.setNeighborState(split.child(), state.withBounds(new RegionBounds(version, right)));
         // Neither results nor commit records contain their keys, so both halves get all of them.
         copy(ColumnFamily.REQUESTS, split.child());
-        copy(ColumnFamily.TRANSACTIONS, split.child()); if (observer != null && state.isWatched()) { observer.beforeSplit(batch, split.child(), right); }
+        copy(ColumnFamily.TRANSACTIONS, split.child());
+        if (observer != null && state.isWatched()) {
+            observer.beforeSplit(batch, split.child(), right);
+        }
         return true;
     }
 
@@ -91,7 +95,7 @@ record RangeChangeExecutor(
         switch (step) {
             case PREPARE -> setPhase(MergePhase.PREPARED, source);
             case FREEZE -> setPhase(MergePhase.FROZEN, MergeSource.NONE);
-            case COMMIT -> commit(source, state);
+            case COMMIT, FORCE_COMMIT -> commit(source, state);
             case ABORT -> setPhase(MergePhase.ABORTED, source);
             case RELEASE -> release(state);
             case FINISH -> setPhase(MergePhase.NONE, MergeSource.NONE);
@@ -107,7 +111,7 @@ record RangeChangeExecutor(
             case PREPARE -> isIdleIn(MergePhase.NONE);
             case FREEZE -> isSource && isIdleIn(MergePhase.NONE);
             case COMMIT -> isTarget && isIdleIn(MergePhase.PREPARED);
-            case ABORT -> isTarget && state.mergePhase() == MergePhase.PREPARED;
+            case ABORT, FORCE_COMMIT -> isTarget && state.mergePhase() == MergePhase.PREPARED;
             case RELEASE -> isSource;
             case FINISH -> isTarget && state.mergePhase() == MergePhase.ABORTED;
         };
@@ -152,7 +156,10 @@ record RangeChangeExecutor(
         batch.writeRegionState(sessions.mergeWith(expected.id()));
         new TransactionTable(storage, expected.id()).commits().forEach(transactions::addCommit);
         rebaseDeadlines(
-                source.bounds().range(), source.regionTimeMillis(), target.regionTimeMillis()); if (observer != null && batch.applyState().isWatched()) { observer.beforeMerge(batch, expected.id()); }
+                source.bounds().range(), source.regionTimeMillis(), target.regionTimeMillis());
+        if (observer != null && batch.applyState().isWatched()) {
+            observer.beforeMerge(batch, expected.id());
+        }
     }
 
     /** Returns the value that the merged region must have at least. */
@@ -160,7 +167,8 @@ record RangeChangeExecutor(
         return switch (variable) {
             case LEASE_SEQUENCE, WATCHED, CUT_TIMESTAMP, RESTORE_ATTEMPT ->
                     source.variables().get(variable);
-            case HISTORY_OFFSET -> Math.max(0, source.historyIndex() - target.appliedIndex()); case REGION_TIME,
+            case HISTORY_OFFSET -> Math.max(0, source.historyIndex() - target.appliedIndex());
+            case REGION_TIME,
                     RESTORE_PHASE,
                     RESTORE_BACKUP,
                     MERGE_PHASE,

@@ -151,7 +151,16 @@ public sealed interface RaftCommand {
             /** The source serves under a new epoch version, which fences a late freeze. */
             RELEASE,
             /** The target deletes its record of the abort. */
-            FINISH
+            FINISH,
+            /**
+             * An unsafe recovery repeats a commit that the surviving log lacks, regardless of
+             * locks.
+             */
+            FORCE_COMMIT;
+
+            public boolean commits() {
+                return this == COMMIT || this == FORCE_COMMIT;
+            }
         }
     }
 

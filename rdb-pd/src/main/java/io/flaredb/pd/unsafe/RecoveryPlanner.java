@@ -1,6 +1,8 @@
 package io.flaredb.pd.unsafe;
 
 import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
@@ -11,7 +13,10 @@ import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionRecovery;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.region.ReplicaState;
+import java.util.ArrayDeque;
+import java.util.Collections;
 import java.util.Comparator;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -41,6 +46,9 @@ final class RecoveryPlanner {
     private final Map<Long, List<ReplicaState>> reports;
     private final Map<Long, List<ReplicaState>> replicasByRegion;
     private final Map<Long, Integer> recreatedByStore = new HashMap<>();
+
+    /** The chosen replicas whose keys reach the region that is being planned, the nearest first. */
+    private final Deque<ReplicaState> leftSources = new ArrayDeque<>();
 
     /**
      * Creates a planner.
@@ -108,6 +116,7 @@ final class RecoveryPlanner {
         // A store that does not respond may have finished, so a second plan could create a second
         // group.
         return !recovery.hasSource()
+                || recovery.getParentRegionId() != 0
                 || !reports.containsKey(target.getStoreId())
                 || replicas.stream()
                         .anyMatch(replica ->
@@ -197,11 +206,7 @@ final class RecoveryPlanner {
         }
 
         RegionRecovery.Builder recovery = RegionRecovery.newBuilder().setTerm(term + MARGIN);
-        replicas.stream()
-                .filter(replica -> !replica.getInstalling() && replica.getLastLogIndex() != 0)
-                .max(BY_LOG.thenComparingLong(replica -> -replica.getPeer().getStoreId()))
-                .ifPresent(best ->
-                        recovery.setSource(best.getPeer()).setLastLogIndex(best.getLastLogIndex()));
+        chooseSource(route.getRegion(), replicas, recovery);
         long storeId =
                 recovery.hasSource()
                         ? recovery.getSource().getStoreId()
@@ -212,6 +217,59 @@ final class RecoveryPlanner {
                         .addPeers(Peer.newBuilder().setStoreId(storeId));
         region.getEpochBuilder().setConfVersion(confVersion + MARGIN);
         return recovery.setRegion(region).build();
+    }
+
+    /** Must be called in key order. */
+    private void chooseSource(
+            Region region, List<ReplicaState> replicas, RegionRecovery.Builder recovery) {
+        Bytes start = ClusterState.rangeOf(region).startInclusive();
+        leftSources.removeIf(left ->
+                !new KeyRange(
+                                Bytes.EMPTY,
+                                Bytes.wrap(
+                                        (left.hasMergeSource()
+                                                        ? left.getMergeSource().getEndKey()
+                                                        : left.getEndKey())
+                                                .toByteArray()))
+                        .contains(start));
+        List<ReplicaState> usable =
+                replicas.stream()
+                        .filter(replica ->
+                                !replica.getInstalling() && replica.getLastLogIndex() != 0)
+                        .toList();
+        if (usable.isEmpty()) {
+            leftSources.stream()
+                    .findFirst()
+                    .ifPresent(parent ->
+                            recovery.setSource(parent.getPeer())
+                                    .setLastLogIndex(parent.getLastLogIndex())
+                                    .setParentRegionId(parent.getRegionId()));
+            return;
+        }
+        ReplicaState best =
+                Collections.max(
+                        usable,
+                        BY_LOG.thenComparingLong(replica -> -replica.getPeer().getStoreId()));
+        // The log of a merge's target may still commit it, which only a source on that store
+        // notices.
+        ReplicaState chosen =
+                usable.stream()
+                        .filter(replica ->
+                                replica.getEpoch().getVersion() >= best.getEpoch().getVersion())
+                        .filter(replica ->
+                                leftSources.stream()
+                                        .anyMatch(left ->
+                                                left.getMergeSource().getId() == region.getId()
+                                                        && left.getPeer().getStoreId()
+                                                                == replica.getPeer().getStoreId()))
+                        .findAny()
+                        .orElse(best);
+        recovery.setSource(chosen.getPeer())
+                .setLastLogIndex(chosen.getLastLogIndex())
+                .setCommitMerge(
+                        chosen.hasMergeSource()
+                                && state.findRoute(chosen.getMergeSource()) == null);
+        leftSources.push(chosen);
     }
 
     /** Selects the active store with the fewest replicas. */

@@ -1,8 +1,7 @@
 package io.flaredb.server.history;
 
-import io.flaredb.bytes.Bytes;
 import com.google.common.collect.Comparators;
-
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyObserver;
 import io.flaredb.kv.apply.KvChange;
@@ -45,7 +44,8 @@ public final class ChangeHistory implements ApplyObserver {
     private volatile @Nullable StoredHistory stored; // null until the region is watched
     private volatile Head head = Head.of(ApplyState.NONE);
     private volatile boolean recording;
-    private List<HistoryEvent> uncommitted = List.of(); private boolean merging;
+    private List<HistoryEvent> uncommitted = List.of();
+    private boolean merging;
 
     /** Creates a history that is not recording. */
     public ChangeHistory(ReplicaStorage storage, RegionId region, HistoryRetention retention) {
@@ -91,19 +91,37 @@ public final class ChangeHistory implements ApplyObserver {
         cache.close();
     }
 
-    @Override public void beforeSplit(StorageBatch batch, RegionId child, KeyRange childRange) { InheritedHistory inherited = new InheritedHistory(storage); inherited.add(region, childRange);
-var origin = new TrimSummary.Origin(region, Head.of(batch.applyState()).position());
-batch.writeRegionState(inherited.replace(new StoredHistory(storage, child, 0), origin)); }
+    @Override
+    public void beforeSplit(StorageBatch batch, RegionId child, KeyRange childRange) {
+        InheritedHistory inherited = new InheritedHistory(storage);
+        inherited.add(region, childRange);
+        var origin = new TrimSummary.Origin(region, Head.of(batch.applyState()).position());
+        batch.writeRegionState(inherited.replace(new StoredHistory(storage, child, 0), origin));
+    }
 
-@Override public void beforeMerge(StorageBatch batch, RegionId source) { InheritedHistory inherited = new InheritedHistory(storage);
-for (RegionId each : List.of(region, source)) { inherited.add(each, storage.applyState(each).bounds().range()); }
-ApplyState merged = batch.applyState(); Bytes end = merged.bounds().range().endExclusive();
-if (!end.isEmpty()) { // the children of earlier splits may still read here
-inherited.exclude(new KeyRange(end, Bytes.EMPTY), Head.of(merged).position()); }
-batch.writeRegionState(inherited.replace(recording ? stored() : new StoredHistory(storage, region, 0), TrimSummary.Origin.NONE)); merging = true; }
+    @Override
+    public void beforeMerge(StorageBatch batch, RegionId source) {
+        InheritedHistory inherited = new InheritedHistory(storage);
+        for (RegionId each : List.of(region, source)) {
+            inherited.add(each, storage.applyState(each).bounds().range());
+        }
+        ApplyState merged = batch.applyState();
+        Bytes end = merged.bounds().range().endExclusive();
+        if (!end.isEmpty()) { // the children of earlier splits may still read here
+            inherited.exclude(new KeyRange(end, Bytes.EMPTY), Head.of(merged).position());
+        }
+        batch.writeRegionState(
+                inherited.replace(
+                        recording ? stored() : new StoredHistory(storage, region, 0),
+                        TrimSummary.Origin.NONE));
+        merging = true;
+    }
 
-@Override
-    public void beforeCommit(StorageBatch batch, List<KvChange> changes) { if (merging) { return; }
+    @Override
+    public void beforeCommit(StorageBatch batch, List<KvChange> changes) {
+        if (merging) {
+            return;
+        }
         if (!recording) {
             load(batch.applyState());
         }
@@ -113,7 +131,12 @@ batch.writeRegionState(inherited.replace(recording ? stored() : new StoredHistor
 
     @Override
     public void onApplied(ApplyState state, List<KvChange> changes) {
-        if (merging) { merging = false; restartAt(state); return; } cache.append(uncommitted);
+        if (merging) {
+            merging = false;
+            restartAt(state);
+            return;
+        }
+        cache.append(uncommitted);
         uncommitted = List.of();
         stored().onCommitted();
         publish(state);
@@ -131,19 +154,35 @@ batch.writeRegionState(inherited.replace(recording ? stored() : new StoredHistor
 
     /** Returns whether a change in a range, at or after a position, may be gone. Never blocks. */
     public boolean hasGap(KeyRange range, HistoryPosition from) {
-        return from.isBefore(cache.start()) && locate(range, from, head.position()) == null; }
+        return from.isBefore(cache.start()) && locate(range, from, head.position()) == null;
+    }
 
-/** A history that has all changes of a range from some position until another. */
-private record Segment(StoredHistory history, HistoryPosition until) {}
+    /** A history that has all changes of a range from some position until another. */
+    private record Segment(StoredHistory history, HistoryPosition until) {}
 
-/** A child inherits only the newest changes. It reads older ones from its ancestors on this store. */
-private @Nullable Segment locate(KeyRange range, HistoryPosition from, HistoryPosition until) { Segment segment = new Segment(stored(), until);
-while (segment.history().hasGap(range, from)) { TrimSummary.Origin origin = segment.history().summary().origin(); ChangeHistory parent = retention.find(origin.parent());
-if (parent == null || !from.isBefore(origin.split()) || segment.history().hasGap(range, origin.split())) { return null; }
-segment = new Segment(parent.stored(), Comparators.min(segment.until(), origin.split())); }
-return segment; }
+    /**
+     * A child inherits only the newest changes. It reads older ones from its ancestors on this
+     * store.
+     */
+    private @Nullable Segment locate(KeyRange range, HistoryPosition from, HistoryPosition until) {
+        Segment segment = new Segment(stored(), until);
+        while (segment.history().hasGap(range, from)) {
+            TrimSummary.Origin origin = segment.history().summary().origin();
+            ChangeHistory parent = retention.find(origin.parent());
+            if (parent == null
+                    || !from.isBefore(origin.split())
+                    || segment.history().hasGap(range, origin.split())) {
+                return null;
+            }
+            segment =
+                    new Segment(parent.stored(), Comparators.min(segment.until(), origin.split()));
+        }
+        return segment;
+    }
 
-RegionId region() { return region; }
+    RegionId region() {
+        return region;
+    }
 
     /**
      * Returns the first events between two positions, in order. Never blocks.
@@ -166,7 +205,10 @@ RegionId region() { return region; }
      */
     public @Nullable HistoryPage readStored(
             KeyRange range, HistoryPosition from, HistoryPosition until, int maxBytes) {
-        Segment segment = locate(range, from, until); return segment == null ? null : segment.history().read(range, from, segment.until(), maxBytes);
+        Segment segment = locate(range, from, until);
+        return segment == null
+                ? null
+                : segment.history().read(range, from, segment.until(), maxBytes);
     }
 
     StoredHistory stored() {

@@ -1,10 +1,9 @@
 package io.flaredb.server.history;
 
-import io.flaredb.storage.RegionId;
-
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
+import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -13,7 +12,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A change with its position in the history of a region.
  *
- * @param ordinal the number of earlier changes of the same log entry. The high bits identify the region, so that merged histories have no two events at one position
+ * @param ordinal the number of earlier changes of the same log entry. The high bits identify the
+ *     region, so that merged histories have no two events at one position
  * @param lastOfEntry whether the log entry has no later change
  */
 public record HistoryEvent(KvChange change, long ordinal, boolean lastOfEntry) {
@@ -22,10 +22,11 @@ public record HistoryEvent(KvChange change, long ordinal, boolean lastOfEntry) {
 
     private static final int COUNT_BITS = 24;
 
-/** Numbers the changes of complete log entries. */
+    /** Numbers the changes of complete log entries. */
     static List<HistoryEvent> of(RegionId region, List<KvChange> changes) {
         List<HistoryEvent> events = new ArrayList<>(changes.size());
-        long first = (region.value() - 1) << COUNT_BITS; long ordinal = first;
+        long first = (region.value() - 1) << COUNT_BITS;
+        long ordinal = first;
         for (int i = 0; i < changes.size(); i++) {
             KvChange change = changes.get(i);
             boolean last =

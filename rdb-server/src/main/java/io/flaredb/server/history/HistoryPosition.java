@@ -3,9 +3,11 @@ package io.flaredb.server.history;
 import java.nio.ByteBuffer;
 
 /**
- * A point in the sequence of a region's changes. It is the same on all replicas, and stays valid for its keys through splits and merges.
+ * A point in the sequence of a region's changes. It is the same on all replicas, and stays valid
+ * for its keys through splits and merges.
  *
- * @param logIndex the log entry of the first change after this point, plus the region's history offset
+ * @param logIndex the log entry of the first change after this point, plus the region's history
+ *     offset
  * @param ordinal see {@link HistoryEvent}; 0 precedes all changes with this index
  */
 public record HistoryPosition(long logIndex, long ordinal) implements Comparable<HistoryPosition> {

@@ -1,12 +1,10 @@
 package io.flaredb.server.history;
 
-import io.flaredb.storage.RegionId;
-import org.jspecify.annotations.Nullable;
-
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
@@ -17,6 +15,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -114,9 +113,14 @@ public final class HistoryRetention implements AutoCloseable {
     }
 
     /** Returns the history of a replica on this store, or null if there is none. */
-@Nullable ChangeHistory find(RegionId region) { return histories.stream().filter(each -> each.region().equals(region)).findAny().orElse(null); }
+    @Nullable ChangeHistory find(RegionId region) {
+        return histories.stream()
+                .filter(each -> each.region().equals(region))
+                .findAny()
+                .orElse(null);
+    }
 
-void unregister(ChangeHistory history) {
+    void unregister(ChangeHistory history) {
         histories.remove(history);
     }
 

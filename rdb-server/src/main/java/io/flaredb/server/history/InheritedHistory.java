@@ -1,68 +1,101 @@
 package io.flaredb.server.history;
 
-import io.flaredb.storage.engine.ReplicaStorage;
-import java.util.ArrayList;
-import java.util.Iterator;
-import io.flaredb.storage.mutation.WriteSet;
-import io.flaredb.storage.RegionId;
 import io.flaredb.bytes.KeyRange;
-import java.util.List;
-import java.util.Comparator;
-import java.util.stream.Stream;
 import io.flaredb.kv.apply.KvChange;
-
 import io.flaredb.server.history.TrimSummary.Gap;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.mutation.WriteSet;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.Iterator;
+import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Builds the history of a split's child or of a merged region from the newest changes of the
  * regions that had its keys. The changes keep their positions. Confined to the apply thread.
  */
 final class InheritedHistory {
- /** The size of the records that are read from each region. It bounds the pause of the writes. */
- static final long MAX_BYTES = 8 << 20;
+    /**
+     * The size of the records that are read from each region. It bounds the pause of the writes.
+     */
+    static final long MAX_BYTES = 8 << 20;
 
- private static final int MAX_GAPS_PER_REGION = 256;
+    private static final int MAX_GAPS_PER_REGION = 256;
 
- private record Timed(HistoryEvent event, long timeMillis) {}
+    private record Timed(HistoryEvent event, long timeMillis) {}
 
- private final ReplicaStorage storage;
- private final List<Timed> events = new ArrayList<>();
- private final List<Gap> gaps = new ArrayList<>();
+    private final ReplicaStorage storage;
+    private final List<Timed> events = new ArrayList<>();
+    private final List<Gap> gaps = new ArrayList<>();
 
- InheritedHistory(ReplicaStorage storage) { this.storage = storage; }
+    InheritedHistory(ReplicaStorage storage) {
+        this.storage = storage;
+    }
 
- /** Adds a region's changes of a range. The ranges must be disjoint. */
- void add(RegionId region, KeyRange range) {
-  List<Gap> missing = StoredHistory.readBackwards(storage, region, records -> addNewest(records, range));
-  // Read last, so that it covers the records that a concurrent trim has deleted.
-  TrimSummary summary = new StoredHistory(storage, region, storage.applyState(region).historyIndex()).summary();
-  List<Gap> newestFirst = Stream.concat(missing.stream(), summary.gapsIn(range)).sorted(Comparator.comparing(Gap::until).reversed()).toList();
-  for (int i = 0; i < newestFirst.size(); i++) { Gap gap = newestFirst.get(i);
-   if (i == MAX_GAPS_PER_REGION || gap.range().equals(range)) { gaps.add(new Gap(range, gap.until())); // covers all older ones
-    return; }
-   gaps.add(gap); }
- }
+    /** Adds a region's changes of a range. The ranges must be disjoint. */
+    void add(RegionId region, KeyRange range) {
+        List<Gap> missing =
+                StoredHistory.readBackwards(storage, region, records -> addNewest(records, range));
+        // Read last, so that it covers the records that a concurrent trim has deleted.
+        TrimSummary summary =
+                new StoredHistory(storage, region, storage.applyState(region).historyIndex())
+                        .summary();
+        List<Gap> newestFirst =
+                Stream.concat(missing.stream(), summary.gapsIn(range))
+                        .sorted(Comparator.comparing(Gap::until).reversed())
+                        .toList();
+        for (int i = 0; i < newestFirst.size(); i++) {
+            Gap gap = newestFirst.get(i);
+            if (i == MAX_GAPS_PER_REGION || gap.range().equals(range)) {
+                gaps.add(new Gap(range, gap.until())); // covers all older ones
+                return;
+            }
+            gaps.add(gap);
+        }
+    }
 
- private List<Gap> addNewest(Iterator<HistoryRecord> records, KeyRange range) {
-  List<Gap> missing = new ArrayList<>();
-  for (long bytes = 0; bytes < MAX_BYTES && records.hasNext(); ) { HistoryRecord record = records.next(); bytes += record.sizeBytes();
-   for (HistoryEvent event : record.events().reversed()) {
-    if (!event.affects(range)) { continue; }
-    if (event.change() instanceof KvChange.DeleteRange deletion) { missing.add(new Gap(deletion.range().intersect(range), event.after())); } else { events.add(new Timed(event, record.timeMillis())); } } }
-  if (records.hasNext()) { missing.add(new Gap(range, records.next().end())); }
-  return missing;
- }
+    private List<Gap> addNewest(Iterator<HistoryRecord> records, KeyRange range) {
+        List<Gap> missing = new ArrayList<>();
+        for (long bytes = 0; bytes < MAX_BYTES && records.hasNext(); ) {
+            HistoryRecord record = records.next();
+            bytes += record.sizeBytes();
+            for (HistoryEvent event : record.events().reversed()) {
+                if (!event.affects(range)) {
+                    continue;
+                }
+                if (event.change() instanceof KvChange.DeleteRange deletion) {
+                    missing.add(new Gap(deletion.range().intersect(range), event.after()));
+                } else {
+                    events.add(new Timed(event, record.timeMillis()));
+                }
+            }
+        }
+        if (records.hasNext()) {
+            missing.add(new Gap(range, records.next().end()));
+        }
+        return missing;
+    }
 
- /** Records that the result lacks all changes of a range. */
- void exclude(KeyRange range, HistoryPosition until) { gaps.add(new Gap(range, until)); }
+    /** Records that the result lacks all changes of a range. */
+    void exclude(KeyRange range, HistoryPosition until) {
+        gaps.add(new Gap(range, until));
+    }
 
- /** Returns the writes that make this the content of a history. */
- WriteSet replace(StoredHistory history, TrimSummary.Origin origin) {
-  events.sort(Comparator.comparing(each -> each.event().before()));
-  List<HistoryEvent> ordered = new ArrayList<>(events.size());
-  for (int i = 0; i < events.size(); i++) { HistoryEvent event = events.get(i).event();
-   boolean isLast = i + 1 == events.size() || events.get(i + 1).event().change().logIndex() != event.change().logIndex();
-   ordered.add(new HistoryEvent(event.change(), event.ordinal(), isLast)); }
-  return history.replace(TrimSummary.inherited(gaps, origin), ordered, i -> events.get(i).timeMillis());
- }
+    /** Returns the writes that make this the content of a history. */
+    WriteSet replace(StoredHistory history, TrimSummary.Origin origin) {
+        events.sort(Comparator.comparing(each -> each.event().before()));
+        List<HistoryEvent> ordered = new ArrayList<>(events.size());
+        for (int i = 0; i < events.size(); i++) {
+            HistoryEvent event = events.get(i).event();
+            boolean isLast =
+                    i + 1 == events.size()
+                            || events.get(i + 1).event().change().logIndex()
+                                    != event.change().logIndex();
+            ordered.add(new HistoryEvent(event.change(), event.ordinal(), isLast));
+        }
+        return history.replace(
+                TrimSummary.inherited(gaps, origin), ordered, i -> events.get(i).timeMillis());
+    }
 }

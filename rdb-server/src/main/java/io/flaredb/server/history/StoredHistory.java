@@ -1,12 +1,10 @@
 package io.flaredb.server.history;
 
-import io.flaredb.kv.transaction.BlockedException;
-import java.util.stream.IntStream;
-
 import com.google.common.collect.Comparators;
 import com.google.common.collect.Iterators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
@@ -17,9 +15,10 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
-import java.util.function.IntToLongFunction;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.IntToLongFunction;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,7 +32,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Every applied change is either in a record or covered by the summary. A record is written
  * atomically with its changes, and is deleted atomically with an update of the summary.
  *
- * <p>The apply thread appends, the retention thread trims, and any thread may read. An instance is valid until a snapshot or a merge replaces the replica's data.
+ * <p>The apply thread appends, the retention thread trims, and any thread may read. An instance is
+ * valid until a snapshot or a merge replaces the replica's data.
  */
 final class StoredHistory {
     private static final int KEY_BYTES = Long.BYTES + HistoryPosition.BYTES;
@@ -55,8 +55,8 @@ final class StoredHistory {
     private final KeyRange keys;
     private final long generation;
     private volatile TrimSummary trimmed;
-    private volatile Tail committed; private volatile boolean retired; // written under the monitor
-
+    private volatile Tail committed;
+    private volatile boolean retired; // written under the monitor
 
     // Owned by the apply thread.
     private Tail appended;
@@ -105,24 +105,44 @@ final class StoredHistory {
         if (!summaryStored) {
             writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), trimmed.encode()));
         }
-        appended = addRecords(writes, committed, events, _ -> nowMillis); return writes; }
+        appended = addRecords(writes, committed, events, _ -> nowMillis);
+        return writes;
+    }
 
-/**
- * Returns the writes that replace the whole history. This instance no longer reads or trims.
- *
- * @param timeMillis returns the time of the event at an index
- */
-synchronized WriteSet replace(TrimSummary summary, List<HistoryEvent> events, IntToLongFunction timeMillis) { retired = true; WriteSet writes = new WriteSet();
-writes.add(new RangeDeletion(ColumnFamily.HISTORY, keys)); writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), summary.encode()));
-var _ = addRecords(writes, new Tail(summary.end(), 0), events, timeMillis); return writes; }
+    /**
+     * Returns the writes that replace the whole history. This instance no longer reads or trims.
+     *
+     * @param timeMillis returns the time of the event at an index
+     */
+    synchronized WriteSet replace(
+            TrimSummary summary, List<HistoryEvent> events, IntToLongFunction timeMillis) {
+        retired = true;
+        WriteSet writes = new WriteSet();
+        writes.add(new RangeDeletion(ColumnFamily.HISTORY, keys));
+        writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), summary.encode()));
+        var _ = addRecords(writes, new Tail(summary.end(), 0), events, timeMillis);
+        return writes;
+    }
 
-TrimSummary summary() { return trimmed; }
+    TrimSummary summary() {
+        return trimmed;
+    }
 
-/** Passes the records of a region to a reader, the newest first. */
-static <T> T readBackwards(ReplicaStorage storage, RegionId region, Function<Iterator<HistoryRecord>, T> reader) { KeyRange all = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
-return scan(storage, new KeyRange(all.startInclusive().next(), all.endExclusive()), true, reader); }
+    /** Passes the records of a region to a reader, the newest first. */
+    static <T> T readBackwards(
+            ReplicaStorage storage, RegionId region, Function<Iterator<HistoryRecord>, T> reader) {
+        KeyRange all = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
+        return scan(
+                storage,
+                new KeyRange(all.startInclusive().next(), all.endExclusive()),
+                true,
+                reader);
+    }
 
-private Tail addRecords(WriteSet writes, Tail after, List<HistoryEvent> events, IntToLongFunction timeMillis) { Tail tail = after; int next = 0;
+    private Tail addRecords(
+            WriteSet writes, Tail after, List<HistoryEvent> events, IntToLongFunction timeMillis) {
+        Tail tail = after;
+        int next = 0;
         while (next < events.size()) {
             int first = next;
             long bytes = KEY_BYTES + HistoryRecord.HEADER_BYTES;
@@ -131,9 +151,13 @@ private Tail addRecords(WriteSet writes, Tail after, List<HistoryEvent> events, 
             }
             var record =
                     new HistoryRecord(
-                            tail.offset() + bytes, IntStream.range(first, next).mapToLong(timeMillis).max().orElseThrow(), events.subList(first, next));
+                            tail.offset() + bytes,
+                            IntStream.range(first, next).mapToLong(timeMillis).max().orElseThrow(),
+                            events.subList(first, next));
             writes.add(new Mutation(ColumnFamily.HISTORY, key(record.end()), record.encode()));
-            tail = new Tail(record.end(), record.endOffset()); } return tail;
+            tail = new Tail(record.end(), record.endOffset());
+        }
+        return tail;
     }
 
     void onCommitted() {
@@ -153,9 +177,10 @@ private Tail addRecords(WriteSet writes, Tail after, List<HistoryEvent> events, 
                 scan(
                         keysAfter(Comparators.max(from, start())),
                         records -> collect(records, range, from, until, maxBytes));
-        if (retired) { throw new BlockedException(); // the watcher retries
-}
-// Check last: a concurrent trim publishes its summary before it deletes records.
+        if (retired) {
+            throw new BlockedException(); // the watcher retries
+        }
+        // Check last: a concurrent trim publishes its summary before it deletes records.
         return hasGap(range, from) || storage.generation(region) != generation ? null : page;
     }
 
@@ -219,10 +244,15 @@ private Tail addRecords(WriteSet writes, Tail after, List<HistoryEvent> events, 
         writes.add(
                 new RangeDeletion(ColumnFamily.HISTORY, keysBetween(previous.end(), next.end())));
         writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), next.encode()));
-        synchronized (this) { if (retired) { return 0; } trimmed = next;
-        return storage.trimHistory(region, generation, writes)
-                ? next.endOffset() - previous.endOffset()
-                : 0; }
+        synchronized (this) {
+            if (retired) {
+                return 0;
+            }
+            trimmed = next;
+            return storage.trimHistory(region, generation, writes)
+                    ? next.endOffset() - previous.endOffset()
+                    : 0;
+        }
     }
 
     private TrimSummary summarize(
@@ -242,9 +272,17 @@ private Tail addRecords(WriteSet writes, Tail after, List<HistoryEvent> events, 
     }
 
     private <T> T scan(KeyRange range, Function<Iterator<HistoryRecord>, T> reader) {
-        return scan(storage, range, false, reader); }
+        return scan(storage, range, false, reader);
+    }
 
-private static <T> T scan(ReplicaStorage storage, KeyRange range, boolean reverse, Function<Iterator<HistoryRecord>, T> reader) { return storage.readHistory(range, reverse,
+    private static <T> T scan(
+            ReplicaStorage storage,
+            KeyRange range,
+            boolean reverse,
+            Function<Iterator<HistoryRecord>, T> reader) {
+        return storage.readHistory(
+                range,
+                reverse,
                 entries ->
                         reader.apply(
                                 Iterators.transform(

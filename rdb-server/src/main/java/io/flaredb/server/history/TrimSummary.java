@@ -1,24 +1,23 @@
 package io.flaredb.server.history;
 
-import java.util.ArrayList;
-import io.flaredb.storage.RegionId;
-import java.util.stream.Stream;
-
 import com.google.common.collect.Comparators;
+import com.google.common.collect.Streams;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
-import com.google.common.collect.Streams;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /**
  * Describes the changes that have been trimmed from a history, so that a cursor stays valid if none
@@ -46,13 +45,20 @@ final class TrimSummary {
     private record Span(Bytes first, Bytes last, HistoryPosition until) {}
 
     /** The changes of a range before {@code until} were not inherited in a split or merge. */
-record Gap(KeyRange range, HistoryPosition until) {
-Gap within(KeyRange keys) { return new Gap(range.intersect(keys), until); } }
+    record Gap(KeyRange range, HistoryPosition until) {
+        Gap within(KeyRange keys) {
+            return new Gap(range.intersect(keys), until);
+        }
+    }
 
-/** The region whose history also has the changes before a split. */
-record Origin(RegionId parent, HistoryPosition split) { static final Origin NONE = new Origin(RegionId.STORE, HistoryPosition.afterEntry(0)); }
+    /** The region whose history also has the changes before a split. */
+    record Origin(RegionId parent, HistoryPosition split) {
+        static final Origin NONE = new Origin(RegionId.STORE, HistoryPosition.afterEntry(0));
+    }
 
-private final List<Gap> gaps = new ArrayList<>(); private Origin origin = Origin.NONE; private final NavigableMap<Bytes, Span> spans = new TreeMap<>();
+    private final List<Gap> gaps = new ArrayList<>();
+    private Origin origin = Origin.NONE;
+    private final NavigableMap<Bytes, Span> spans = new TreeMap<>();
     private long endOffset;
     private HistoryPosition end;
 
@@ -71,21 +77,45 @@ private final List<Gap> gaps = new ArrayList<>(); private Origin origin = Origin
     }
 
     /** Creates the summary of a history that a split or merge has written. */
-static TrimSummary inherited(List<Gap> gaps, Origin origin) { TrimSummary summary = new TrimSummary(HistoryPosition.afterEntry(0)); summary.gaps.addAll(gaps); summary.origin = origin; return summary; }
+    static TrimSummary inherited(List<Gap> gaps, Origin origin) {
+        TrimSummary summary = new TrimSummary(HistoryPosition.afterEntry(0));
+        summary.gaps.addAll(gaps);
+        summary.origin = origin;
+        return summary;
+    }
 
-Origin origin() { return origin; }
+    Origin origin() {
+        return origin;
+    }
 
-/** Returns the position from which no change is missing. */
-HistoryPosition endOfGaps() { return gaps.stream().map(Gap::until).reduce(end, Comparators::max); }
+    /** Returns the position from which no change is missing. */
+    HistoryPosition endOfGaps() {
+        return gaps.stream().map(Gap::until).reduce(end, Comparators::max);
+    }
 
-/** Returns everything that may be missing in a range. */
-Stream<Gap> gapsIn(KeyRange range) {
-Stream<Gap> trimmed = spans.values().stream().map(span -> new Gap(new KeyRange(span.first, span.last.size() < MAX_KEY_BYTES ? span.last.next() : KeyRange.startingWith(span.last).endExclusive()), span.until));
-return Streams.concat(Stream.of(new Gap(range, floor)), gaps.stream(), trimmed).map(gap -> gap.within(range)).filter(gap -> !gap.range.isEmpty()); }
+    /** Returns everything that may be missing in a range. */
+    Stream<Gap> gapsIn(KeyRange range) {
+        Stream<Gap> trimmed =
+                spans.values().stream()
+                        .map(span ->
+                                new Gap(
+                                        new KeyRange(
+                                                span.first,
+                                                span.last.size() < MAX_KEY_BYTES
+                                                        ? span.last.next()
+                                                        : KeyRange.startingWith(span.last)
+                                                                .endExclusive()),
+                                        span.until));
+        return Streams.concat(Stream.of(new Gap(range, floor)), gaps.stream(), trimmed)
+                .map(gap -> gap.within(range))
+                .filter(gap -> !gap.range.isEmpty());
+    }
 
-TrimSummary copy() {
+    TrimSummary copy() {
         TrimSummary copy = new TrimSummary(endOffset, end, floor);
-        copy.spans.putAll(spans); copy.gaps.addAll(gaps); copy.origin = origin;
+        copy.spans.putAll(spans);
+        copy.gaps.addAll(gaps);
+        copy.origin = origin;
         return copy;
     }
 
@@ -101,7 +131,11 @@ TrimSummary copy() {
 
     /** Returns whether a change in a range, at or after a position, may have been trimmed. */
     boolean mayInclude(KeyRange range, HistoryPosition from) {
-        if (gaps.stream().anyMatch(gap -> from.isBefore(gap.until) && !gap.within(range).range.isEmpty())) { return true; } if (!from.isBefore(end)) {
+        if (gaps.stream()
+                .anyMatch(gap -> from.isBefore(gap.until) && !gap.within(range).range.isEmpty())) {
+            return true;
+        }
+        if (!from.isBefore(end)) {
             return false;
         }
         Bytes start = truncate(range.startInclusive());
@@ -173,10 +207,27 @@ TrimSummary copy() {
 
     byte[] encode() {
         int maxSpanBytes = 2 * (Integer.BYTES + MAX_KEY_BYTES) + HistoryPosition.BYTES;
-        int gapKeyBytes = gaps.stream().mapToInt(gap -> gap.range.startInclusive().size() + gap.range.endExclusive().size()).sum(); ByteBuffer out = ByteBuffer.allocate(3 * Long.BYTES + 3 * HistoryPosition.BYTES + gapKeyBytes + (gaps.size() + spans.size()) * maxSpanBytes);
+        int gapKeyBytes =
+                gaps.stream()
+                        .mapToInt(gap ->
+                                gap.range.startInclusive().size() + gap.range.endExclusive().size())
+                        .sum();
+        ByteBuffer out =
+                ByteBuffer.allocate(
+                        3 * Long.BYTES
+                                + 3 * HistoryPosition.BYTES
+                                + gapKeyBytes
+                                + (gaps.size() + spans.size()) * maxSpanBytes);
         out.putLong(endOffset);
         end.writeTo(out);
-        floor.writeTo(out); origin.split.writeTo(out.putLong(origin.parent.value())); out.putInt(gaps.size()); for (Gap gap : gaps) { HistoryRecord.putBytes(out, gap.range.startInclusive()); HistoryRecord.putBytes(out, gap.range.endExclusive()); gap.until.writeTo(out); }
+        floor.writeTo(out);
+        origin.split.writeTo(out.putLong(origin.parent.value()));
+        out.putInt(gaps.size());
+        for (Gap gap : gaps) {
+            HistoryRecord.putBytes(out, gap.range.startInclusive());
+            HistoryRecord.putBytes(out, gap.range.endExclusive());
+            gap.until.writeTo(out);
+        }
         for (Span span : spans.values()) {
             HistoryRecord.putBytes(out, span.first);
             HistoryRecord.putBytes(out, span.last);
@@ -198,7 +249,15 @@ TrimSummary copy() {
                             in.getLong(),
                             HistoryPosition.readFrom(in),
                             HistoryPosition.readFrom(in));
-            summary.origin = new Origin(new RegionId(in.getLong()), HistoryPosition.readFrom(in)); for (int count = in.getInt(); count > 0; count--) { summary.gaps.add(new Gap(new KeyRange(HistoryRecord.getBytes(in), HistoryRecord.getBytes(in)), HistoryPosition.readFrom(in))); } while (in.hasRemaining()) {
+            summary.origin = new Origin(new RegionId(in.getLong()), HistoryPosition.readFrom(in));
+            for (int count = in.getInt(); count > 0; count--) {
+                summary.gaps.add(
+                        new Gap(
+                                new KeyRange(
+                                        HistoryRecord.getBytes(in), HistoryRecord.getBytes(in)),
+                                HistoryPosition.readFrom(in)));
+            }
+            while (in.hasRemaining()) {
                 summary.put(
                         HistoryRecord.getBytes(in),
                         HistoryRecord.getBytes(in),

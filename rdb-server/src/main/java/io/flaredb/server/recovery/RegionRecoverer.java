@@ -4,7 +4,9 @@ import com.google.common.collect.Iterables;
 import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
@@ -23,9 +25,11 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.MergePhase;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
@@ -85,11 +89,22 @@ public final class RegionRecoverer {
                         .setHighestVersion(
                                 UnsignedLongs.max(applied.highestVersion(), applied.versionBase()))
                         .setInstalling(engine.replicas().isInstalling(replica.id()));
+        state.setEndKey(descriptor.getEndKey());
+        frozenSourceOf(applied).ifPresent(source -> state.setMergeSource(source.descriptor()));
         RaftPeer leader = replica.state().leader();
         if (leader != null) {
             state.setLeader(PeerRegistry.protoPeer(leader));
         }
         return state.build();
+    }
+
+    private Optional<RegionPeer> frozenSourceOf(ApplyState target) {
+        MergeSource attempt = MergeSource.of(target);
+        return Optional.ofNullable(regions.find(attempt.id()))
+                .filter(source ->
+                        target.mergePhase() == MergePhase.PREPARED
+                                && source.mergePhase() == MergePhase.FROZEN
+                                && source.epochVersion() == attempt.version());
     }
 
     private static List<Peer> toProto(List<RaftPeer> peers) {
@@ -126,10 +141,15 @@ public final class RegionRecoverer {
     private void tryRecover(RegionRecovery recovery) {
         RegionId id = new RegionId(recovery.getRegion().getId());
         try {
-            regions.reinstate(
-                    recovery.getRegion(),
-                    recovery.hasSource() ? recovery.getSource() : null,
-                    () -> extendLog(id, recovery));
+            removeMergedInto(recovery.getRegion());
+            if (recovery.getParentRegionId() != 0) {
+                regions.reinstateChild(recovery.getRegion(), () -> extendLog(id, recovery));
+            } else {
+                regions.reinstate(
+                        recovery.getRegion(),
+                        recovery.hasSource() ? recovery.getSource() : null,
+                        () -> extendLog(id, recovery));
+            }
             log.warn(
                     "region {}: unsafe recovery made this store the only replica{}; new versions are above {}",
                     id,
@@ -163,7 +183,7 @@ public final class RegionRecoverer {
         editor.forEachUnapplied(
                 entry -> casKeysWrittenBy(RaftCommandCodec.decode(entry)).forEach(doubtful::add));
 
-        List<RaftCommand> commands = new ArrayList<>();
+        List<RaftCommand> commands = endRangeChanges(id, editor, recovery);
         commands.add(new RaftCommand.RaiseVersionBase(recovery.getVersionBase()));
         for (List<Bytes> keys : Iterables.partition(doubtful, RaftCommand.RenewVersions.MAX_KEYS)) {
             commands.add(new RaftCommand.RenewVersions(keys));
@@ -223,5 +243,54 @@ public final class RegionRecoverer {
                     Command.RawDeleteRange _ ->
                     Stream.empty();
         };
+    }
+
+    /**
+     * Removes the outdated replicas that would overlap a region whose merges this store has missed.
+     */
+    private void removeMergedInto(Region planned) {
+        for (RegionPeer other : regions.all()) {
+            if (other.id().value() != planned.getId()
+                    && RegionEpochs.compareRanges(other.descriptor(), planned) < 0
+                    && RegionPeer.rangeOf(planned).contains(other.range().startInclusive())) {
+                regions.removeMerged(other);
+            }
+        }
+    }
+
+    /**
+     * Returns the commands that end an incomplete split or merge. Those that are not needed have no
+     * effect.
+     */
+    private List<RaftCommand> endRangeChanges(
+            RegionId id, RaftLogEditor editor, RegionRecovery recovery) {
+        ApplyState applied = engine.applyState(id);
+        List<RaftCommand> commands = new ArrayList<>();
+        if (recovery.getCommitMerge() && frozenSourceOf(applied).isPresent()) {
+            commands.add(new Merge(Merge.Step.FORCE_COMMIT, MergeSource.of(applied)));
+        }
+        if (applied.mergePhase() == MergePhase.FROZEN) {
+            commands.add(release(new MergeSource(id, applied.bounds().version(), 0)));
+        }
+        editor.forEachUnapplied(entry -> {
+            if (RaftCommandCodec.decode(entry)
+                            instanceof RaftCommand.Stamped(_, RaftCommand.InEpoch(_, Merge merge))
+                    && merge.step() == Merge.Step.FREEZE) {
+                commands.add(release(merge.source()));
+            }
+        });
+        long parentMillis =
+                engine.applyState(new RegionId(recovery.getParentRegionId())).regionTimeMillis();
+        if (applied.appliedIndex() == 0
+                && parentMillis > 0) { // the inherited deadlines refer to that time
+            commands.add(new RaftCommand.Stamped(parentMillis, new RaftCommand.Tick()));
+        }
+        return commands;
+    }
+
+    private static RaftCommand release(MergeSource source) {
+        return new RaftCommand.Stamped(
+                1,
+                new RaftCommand.InEpoch(source.version(), new Merge(Merge.Step.RELEASE, source)));
     }
 }

@@ -309,7 +309,7 @@ public final class PeerRegistry {
     }
 
     /** Removes the replica of a region that a merge has ended, unless its target still needs it. */
-    synchronized void removeMerged(RegionPeer source) {
+    public synchronized void removeMerged(RegionPeer source) {
         if (running && peers.get(source.id()) == source && !isNeededByTarget(source)) {
             destroy(source);
         }
@@ -437,10 +437,16 @@ public final class PeerRegistry {
         RegionPeer recovered = peer(descriptor, self);
         validate(recovered);
         RegionPeer existing = peers.get(recovered.id());
+        if (existing != null
+                && (isNeededByTarget(existing) || existing.mergePhase() == MergePhase.MERGED)) {
+            throw new ChangeRejectedException("its left neighbor must finish a merge first", null);
+        }
         if (source == null) {
+            checkNoOverlap(recovered);
             if (existing != null) {
                 destroy(existing);
             }
+            discardSeed(recovered.id());
             extendLog.run();
         } else if (existing != null && existing.self().equals(source)) {
             stopAndRun(existing, extendLog);
@@ -453,6 +459,20 @@ public final class PeerRegistry {
         engine.putRegion(recovered.id(), stored.toByteArray());
         FailPoint.RECOVERY_STORED.reached();
         start(peer(stored, self));
+    }
+
+    /**
+     * Like {@link #reinstate}, for a region whose keys a recovered parent has left on this store.
+     * The parent's log may have contained the split.
+     *
+     * @throws IllegalArgumentException while the parent still owns the keys
+     */
+    public synchronized void reinstateChild(Region descriptor, Runnable extendLog) {
+        RegionPeer child = peer(descriptor, descriptor.getPeers(0));
+        checkNoOverlap(child);
+        engine.replicas().flush(); // the parent must not take the keys back in a restart
+        RegionPeer existing = peers.get(child.id());
+        reinstate(descriptor, existing == null ? null : existing.self(), extendLog);
     }
 
     /** Stops a replica and edits its log. Restarts the replica if that fails. */

@@ -1,12 +1,11 @@
 package io.flaredb.server.watch;
 
-import io.flaredb.server.region.RegionErrors;
-
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.CasEntry;
@@ -55,8 +54,9 @@ final class WatchPageReader {
     HistoryPosition logEnd(RegionPeer peer) {
         return HistoryPosition.afterEntry(
                 Math.max(
-                        engine.appliedIndex(peer.id()),
-                        engine.replicas().log(peer.id()).lastIndex()) + engine.applyState(peer.id()).historyOffset());
+                                engine.appliedIndex(peer.id()),
+                                engine.replicas().log(peer.id()).lastIndex())
+                        + engine.applyState(peer.id()).historyOffset());
     }
 
     /**
@@ -67,9 +67,16 @@ final class WatchPageReader {
     CompletableFuture<Page> read(RegionPeer peer, KeyRange range, int maxBytes) {
         int limit = Math.clamp(maxBytes / Watcher.EVENT_OVERHEAD_BYTES, 1, 1_000);
         RangeScan scan = new RangeScan(range, limit, maxBytes);
-        return submit(peer, () -> { long offset = engine.applyState(peer.id()).historyOffset(); AppliedPage read = engine.scanVersioned(peer.id(), scan);
-if (offset != engine.applyState(peer.id()).historyOffset()) { throw RegionErrors.serverIsBusy(); // a merge is ending the watch
-} return toPage(read, offset); });
+        return submit(
+                peer,
+                () -> {
+                    long offset = engine.applyState(peer.id()).historyOffset();
+                    AppliedPage read = engine.scanVersioned(peer.id(), scan);
+                    if (offset != engine.applyState(peer.id()).historyOffset()) {
+                        throw RegionErrors.serverIsBusy(); // a merge is ending the watch
+                    }
+                    return toPage(read, offset);
+                });
     }
 
     /** Reads the first page of a backlog. The result is empty if there is a gap. Never blocks. */

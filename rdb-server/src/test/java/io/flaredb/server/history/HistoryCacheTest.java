@@ -1,11 +1,10 @@
 package io.flaredb.server.history;
 
-import io.flaredb.storage.RegionId;
-
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.apply.KvChange;
+import io.flaredb.storage.RegionId;
 import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -13,9 +13,17 @@ import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.RegionRecovery;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -238,5 +246,79 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
             boolean isMember = RegionPeer.peerOn(leader(child).descriptor(), store) != null;
             eventually(() -> has(store, "x") == isMember && has(store, "k") == (store != 3));
         }
+    }
+
+    /** Returns the plan that makes store 3 the only replica of a region. */
+    private static RegionRecovery.Builder planOf(Region region) {
+        RegionRecovery.Builder plan =
+                RegionRecovery.newBuilder()
+                        .setRegion(region)
+                        .setSource(Objects.requireNonNull(RegionPeer.peerOn(region, 3)))
+                        .setTerm(1_000)
+                        .setVersionBase(1_000);
+        plan.getRegionBuilder()
+                .clearPeers()
+                .addPeersBuilder()
+                .setStoreId(3)
+                .setId(1_000 + region.getId());
+        plan.getRegionBuilder().getEpochBuilder().setConfVersion(1_000);
+        return plan;
+    }
+
+    /** Loses stores 1 and 2, and repeats the plans as PD does. */
+    private void recoverOnThirdStore(RegionRecovery.Builder... builders) {
+        stop(1);
+        stop(2);
+        start(3);
+        StoreNode node = stores.node(3);
+        var recoverer =
+                new RegionRecoverer(
+                        node.engine(), node.router().registry(), ServerEnvironment.DEFAULT.clock());
+        List<RegionRecovery> plans =
+                Stream.of(builders).map(RegionRecovery.Builder::build).toList();
+        eventually(() -> {
+            recoverer.start(plans);
+            return plans.stream()
+                    .allMatch(plan ->
+                            replica(3, plan.getRegion().getId())
+                                    .filter(RegionPeer::isLeader)
+                                    .isPresent());
+        });
+        stop(3);
+        start(3);
+        assertConverges(plans.stream().map(plan -> plan.getRegion().getId()).toArray(Long[]::new));
+        for (RegionRecovery plan : plans) {
+            RegionPeer leader = leader(plan.getRegion().getId());
+            assertThat(leader.range()).isEqualTo(RegionPeer.rangeOf(plan.getRegion()));
+            assertThat(stores.node(3).engine().applyState(leader.id()).versionBase())
+                    .isEqualTo(1_000);
+        }
+    }
+
+    @Test
+    void unsafeRecoveryGivesAChildTheKeysOfAParentThatMissedTheSplit() {
+        assertConverges(LEFT);
+        stop(3);
+        long child = split();
+        recoverOnThirdStore(
+                planOf(leader(child).descriptor()).setParentRegionId(LEFT),
+                planOf(leader(LEFT).descriptor()));
+    }
+
+    @Test
+    void unsafeRecoveryAbortsAnUndecidedMerge() {
+        long child = split();
+        freeze(child);
+        List<Region> before = List.of(leader(child).descriptor(), leader(LEFT).descriptor());
+        stop(3);
+        recoverOnThirdStore(planOf(before.get(0)), planOf(before.get(1)));
+    }
+
+    @Test
+    void unsafeRecoveryCompletesAMergeThatTheSurvivorMissed() {
+        MergeSource attempt = freeze(split());
+        stop(3);
+        commit(attempt);
+        recoverOnThirdStore(planOf(leader(LEFT).descriptor()).setCommitMerge(true));
     }
 }

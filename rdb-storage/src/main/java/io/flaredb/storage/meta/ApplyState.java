@@ -66,9 +66,13 @@ public record ApplyState(
                 bounds);
     }
 
-/** See {@link RegionVariable#HISTORY_OFFSET}. */
-public long historyOffset() { return variables.get(RegionVariable.HISTORY_OFFSET); }
+    /** See {@link RegionVariable#HISTORY_OFFSET}. */
+    public long historyOffset() {
+        return variables.get(RegionVariable.HISTORY_OFFSET);
+    }
 
-/** Returns the applied index as it appears in watch positions. */
-public long historyIndex() { return appliedIndex + historyOffset(); }
+    /** Returns the applied index as it appears in watch positions. */
+    public long historyIndex() {
+        return appliedIndex + historyOffset();
+    }
 }

@@ -36,7 +36,11 @@ public enum RegionVariable {
     MERGE_SOURCE_VERSION(StateKey.Kind.MERGE_SOURCE_VERSION),
     /** The {@code conf_version} that this source must have. */
     MERGE_SOURCE_CONF_VERSION(StateKey.Kind.MERGE_SOURCE_CONF_VERSION),
-/** Added to a log index in watch positions, so that the positions of a key also increase through a merge. */ HISTORY_OFFSET(StateKey.Kind.HISTORY_OFFSET);
+    /**
+     * Added to a log index in watch positions, so that the positions of a key also increase through
+     * a merge.
+     */
+    HISTORY_OFFSET(StateKey.Kind.HISTORY_OFFSET);
 
     private final StateKey.Kind kind;
 

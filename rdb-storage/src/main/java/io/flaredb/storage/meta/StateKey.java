@@ -79,7 +79,8 @@ public record StateKey(RegionId region, Kind kind) {
         MERGE_PHASE(24),
         MERGE_SOURCE(25),
         MERGE_SOURCE_VERSION(26),
-        MERGE_SOURCE_CONF_VERSION(27), HISTORY_OFFSET(28);
+        MERGE_SOURCE_CONF_VERSION(27),
+        HISTORY_OFFSET(28);
 
         private final int code;
 

@@ -119,7 +119,8 @@ public final class CursorCodec {
                             range,
                             in.readUInt64(),
                             in.readUInt64(),
-                            in.readUInt64(), in.readUInt64(),
+                            in.readUInt64(),
+                            in.readUInt64(),
                             in.readBool() ? readBound(in) : null);
             Bytes scanFrom = subrange.scanFrom();
             if (range.isEmpty()

@@ -1,10 +1,5 @@
 package io.flaredb.client.internal.watcher;
 
-import java.util.TreeMap;
-import io.flaredb.raft.Entry;
-import java.util.Map;
-import java.util.NavigableMap;
-
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
@@ -32,9 +27,12 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -70,9 +68,9 @@ public final class RangeWatcher implements WatchConsumer.Source {
     private static final int STEPS_BEFORE_YIELD = 64;
 
     /** The number of boundaries in a cursor that merges may have removed. */
-static final int MAX_MERGED_BOUNDARIES = 256;
+    static final int MAX_MERGED_BOUNDARIES = 256;
 
-private final WatchManager manager;
+    private final WatchManager manager;
     private final WatchTransport transport;
     private final KeyRange range;
     private final WatchOptions options;
@@ -92,7 +90,9 @@ private final WatchManager manager;
     private final List<Runnable> afterEstablishment = new ArrayList<>();
     private @Nullable WatchProgress progress;
     private boolean progressChanged;
-    private final NavigableMap<Bytes, Subrange> subranges = new TreeMap<>(); private int mergedBoundaries; private int unopenedSubranges;
+    private final NavigableMap<Bytes, Subrange> subranges = new TreeMap<>();
+    private int mergedBoundaries;
+    private int unopenedSubranges;
     private int disconnectedSubranges;
 
     RangeWatcher(
@@ -188,7 +188,8 @@ private final WatchManager manager;
         private final Bytes start;
         private final boolean fromCursor;
         private boolean opened; // at least once
-        private boolean disconnected; private @Nullable RegionStream serving; // the stream whose next response is awaited
+        private boolean disconnected;
+        private @Nullable RegionStream serving; // the stream whose next response is awaited
 
         private @Nullable Backoff backoff; // null while the stream works
         private @Nullable Deadline rejectionDeadline;
@@ -196,7 +197,8 @@ private final WatchManager manager;
         Subrange(Bytes start, boolean fromCursor) {
             this.start = start;
             this.fromCursor = fromCursor;
-            unopenedSubranges++; subranges.put(start, this);
+            unopenedSubranges++;
+            subranges.put(start, this);
         }
 
         /** Splits the subrange first, so that the streams of all regions open in parallel. */
@@ -211,12 +213,16 @@ private final WatchManager manager;
                     this::onFailure);
         }
 
-        /**
-         * Prevents a forged cursor from opening many streams to one region. */ private void countMergedBoundary(RegionRef region) {
+        /** Prevents a forged cursor from opening many streams to one region. */
+        private void countMergedBoundary(RegionRef region) {
             if (fromCursor
                     && !opened
                     && !start.equals(range.startInclusive())
-                    && !start.equals(region.range().startInclusive()) && ++mergedBoundaries > MAX_MERGED_BOUNDARIES) { throw new InvalidRequestException("the cursor does not match the cluster's regions: more than %d of its regions no longer exist; start without a cursor".formatted(MAX_MERGED_BOUNDARIES));
+                    && !start.equals(region.range().startInclusive())
+                    && ++mergedBoundaries > MAX_MERGED_BOUNDARIES) {
+                throw new InvalidRequestException(
+                        "the cursor does not match the cluster's regions: more than %d of its regions no longer exist; start without a cursor"
+                                .formatted(MAX_MERGED_BOUNDARIES));
             }
         }
 
@@ -266,38 +272,64 @@ private final WatchManager manager;
 
         private void onResponse(RegionStream stream, WatchRegionResponse response) {
             progressChanged = true;
-            serving = null; if (response.getHistoryLost()) {
+            serving = null;
+            if (response.getHistoryLost()) {
                 release(stream);
                 progress().resync(start);
                 reconnect();
                 return;
             }
-            if (unite(stream, response, subranges.lowerEntry(start)) || unite(stream, response, subranges.higherEntry(start))) { return; }
-serving = stream; then(
+            if (unite(stream, response, subranges.lowerEntry(start))
+                    || unite(stream, response, subranges.higherEntry(start))) {
+                return;
+            }
+            serving = stream;
+            then(
                     stream.next(),
-                    next -> { if (serving != stream) { return; }
+                    next -> {
+                        if (serving != stream) {
+                            return;
+                        }
                         if (!next.getHistoryLost()) {
                             backoff = null;
                         }
                         onResponse(stream, next);
                     },
                     failure -> {
-                        if (serving == stream) { serving = null; release(stream);
-                        onFailure(failure); }
+                        if (serving == stream) {
+                            serving = null;
+                            release(stream);
+                            onFailure(failure);
+                        }
                     });
             progress().advance(start, response);
         }
 
         /** Replaces two streams to a merged region with one, as soon as their positions meet. */
-private boolean unite(RegionStream stream, WatchRegionResponse response, Map.@Nullable Entry<Bytes, Subrange> adjacent) {
-if (adjacent == null) { return false; }
-Subrange neighbor = adjacent.getValue(); RegionStream other = neighbor.serving;
-if (other == null || other.region().regionId() != stream.region().regionId() || !progress().advanceAndUnite(start, response, neighbor.start)) { return false; }
-neighbor.serving = null; release(other); release(stream);
-boolean isLeft = start.compareTo(neighbor.start) < 0;
-subranges.remove(isLeft ? neighbor.start : start); (isLeft ? this : neighbor).connect(reconnectDeadline()); return true; }
+        private boolean unite(
+                RegionStream stream,
+                WatchRegionResponse response,
+                Map.@Nullable Entry<Bytes, Subrange> adjacent) {
+            if (adjacent == null) {
+                return false;
+            }
+            Subrange neighbor = adjacent.getValue();
+            RegionStream other = neighbor.serving;
+            if (other == null
+                    || other.region().regionId() != stream.region().regionId()
+                    || !progress().advanceAndUnite(start, response, neighbor.start)) {
+                return false;
+            }
+            neighbor.serving = null;
+            release(other);
+            release(stream);
+            boolean isLeft = start.compareTo(neighbor.start) < 0;
+            subranges.remove(isLeft ? neighbor.start : start);
+            (isLeft ? this : neighbor).connect(reconnectDeadline());
+            return true;
+        }
 
-private void onFailure(Throwable failure) {
+        private void onFailure(Throwable failure) {
             FlareDbException cause = isEstablished() ? asTransient(failure) : null;
             if (cause == null) {
                 fail(failure);

@@ -91,21 +91,61 @@ final class WatchProgress {
     }
 
     /**
- * Unites two adjacent subranges if a response takes one of them to the position of the other. It then emits the events up to that position, and drops the rest.
- *
- * @return whether they are united
- */
-boolean advanceAndUnite(Bytes start, WatchRegionResponse response, Bytes neighborStart) { SubrangeState own = subrange(start); SubrangeState neighbor = subrange(neighborStart); long target = neighbor.index();
-if (own.scanFrom() != null || neighbor.scanFrom() != null || own.versionBase() != neighbor.versionBase() || neighbor.ordinal() != 0 || !isAtMost(own.index(), own.ordinal(), target) || response.getPosition().getLogIndex() < target) { return false; }
-advance(start, WatchRegionResponse.newBuilder().addAllEvents(response.getEventsList().stream().filter(event -> isAtMost(event.getLogIndex(), event.getOrdinal(), target)).toList()).setPosition(response.getPosition().toBuilder().setLogIndex(target).clearOrdinal()).build());
-int left = Math.min(indexOf(start), indexOf(neighborStart));
-KeyRange both = new KeyRange(subranges.get(left).range().startInclusive(), subranges.get(left + 1).range().endExclusive());
-List<SubrangeState> united = replaced(subranges, left, new SubrangeState(both, own.regionId(), own.versionBase(), target, 0, null)); united.remove(left + 1); subranges = united; return true; }
+     * Unites two adjacent subranges if a response takes one of them to the position of the other.
+     * It then emits the events up to that position, and drops the rest.
+     *
+     * @return whether they are united
+     */
+    boolean advanceAndUnite(Bytes start, WatchRegionResponse response, Bytes neighborStart) {
+        SubrangeState own = subrange(start);
+        SubrangeState neighbor = subrange(neighborStart);
+        long target = neighbor.index();
+        if (own.scanFrom() != null
+                || neighbor.scanFrom() != null
+                || own.versionBase() != neighbor.versionBase()
+                || neighbor.ordinal() != 0
+                || !isAtMost(own.index(), own.ordinal(), target)
+                || response.getPosition().getLogIndex() < target) {
+            return false;
+        }
+        advance(
+                start,
+                WatchRegionResponse.newBuilder()
+                        .addAllEvents(
+                                response.getEventsList().stream()
+                                        .filter(event ->
+                                                isAtMost(
+                                                        event.getLogIndex(),
+                                                        event.getOrdinal(),
+                                                        target))
+                                        .toList())
+                        .setPosition(
+                                response.getPosition().toBuilder()
+                                        .setLogIndex(target)
+                                        .clearOrdinal())
+                        .build());
+        int left = Math.min(indexOf(start), indexOf(neighborStart));
+        KeyRange both =
+                new KeyRange(
+                        subranges.get(left).range().startInclusive(),
+                        subranges.get(left + 1).range().endExclusive());
+        List<SubrangeState> united =
+                replaced(
+                        subranges,
+                        left,
+                        new SubrangeState(
+                                both, own.regionId(), own.versionBase(), target, 0, null));
+        united.remove(left + 1);
+        subranges = united;
+        return true;
+    }
 
-/** Returns whether a position is at or before the start of a log entry. */
-private static boolean isAtMost(long index, long ordinal, long entry) { return index < entry || (index == entry && ordinal == 0); }
+    /** Returns whether a position is at or before the start of a log entry. */
+    private static boolean isAtMost(long index, long ordinal, long entry) {
+        return index < entry || (index == entry && ordinal == 0);
+    }
 
-/** Sets the position of a subrange without emitting an event. */
+    /** Sets the position of a subrange without emitting an event. */
     void moveTo(Bytes start, long regionId, WatchPosition position) {
         int index = indexOf(start);
         KeyRange range = subranges.get(index).range();

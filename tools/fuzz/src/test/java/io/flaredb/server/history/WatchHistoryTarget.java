@@ -1,7 +1,5 @@
 package io.flaredb.server.history;
 
-import io.flaredb.storage.RegionId;
-
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -10,6 +8,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.kv.apply.KvChange;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
 import java.util.List;
 
 /** Fuzzes the records and the trim summary of the watch history. */
