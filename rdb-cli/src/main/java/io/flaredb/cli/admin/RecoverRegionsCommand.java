@@ -126,6 +126,8 @@ final class RecoverRegionsCommand extends ClientCommand {
                             + stores
                             + ".");
             output.line(
+                    "If 'flaredb health' still shows unavailable regions, a split was in progress; repeat this command.");
+            output.line(
                     "Start new nodes with empty data directories to restore the replica count.");
             return;
         }

@@ -100,6 +100,8 @@ class HistoryCheckTest {
                         verdicts,
                         new CoordinationWorkload.Coverage(0, 0, 0, 0, 0),
                         0,
+                        0,
+                        0,
                         0);
         assertThat(report.summary()).endsWith(" verdict=" + report.verdict());
         return report.verdict();

@@ -11,6 +11,7 @@ import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.PdGroup;
 import io.flaredb.it.torture.cluster.TortureCluster;
+import io.flaredb.it.torture.nemesis.RangeChanger;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
 import io.flaredb.it.torture.workload.KeyPool;
@@ -48,6 +49,7 @@ final class Recovery {
     private final TortureCluster cluster;
     private final ProblemLog problems;
     private final Timeline timeline;
+    private final RangeChanger rangeChanger;
     private final Set<Machine> starting = new LinkedHashSet<>();
     private final AtomicReference<List<String>> lastObstacles = new AtomicReference<>(List.of());
 
@@ -60,7 +62,12 @@ final class Recovery {
         }
     }
 
-    Recovery(TortureCluster cluster, ProblemLog problems, Timeline timeline) {
+    Recovery(
+            TortureCluster cluster,
+            ProblemLog problems,
+            Timeline timeline,
+            RangeChanger rangeChanger) {
+        this.rangeChanger = rangeChanger;
         this.cluster = cluster;
         this.problems = problems;
         this.timeline = timeline;
@@ -82,6 +89,7 @@ final class Recovery {
             throw notRecovered(Kind.NOT_RECOVERED, lastObstacles.get() + "; " + e.getMessage());
         }
         cluster.servers().forEach(Machine::markRecovered);
+        rangeChanger.setPaused(false);
         timeline.log("recovered after %.1f s".formatted((timeline.nanos() - fromNanos) / 1e9));
     }
 
@@ -128,6 +136,7 @@ final class Recovery {
             lastObstacles.set(List.of(starting + " did not become ready"));
             return false;
         }
+        rangeChanger.setPaused(true);
         try {
             cluster.placement().removeSurplus(cluster.replicas());
             List<PdMember> members = cluster.pd().members();

@@ -7,6 +7,8 @@ import io.flaredb.it.torture.Recovery.NotRecoveredException;
 import io.flaredb.it.torture.TortureReport.Verdict;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.nemesis.FaultPlan;
+import io.flaredb.it.torture.nemesis.FaultType;
+import io.flaredb.it.torture.nemesis.RangeChanger;
 import io.flaredb.it.torture.transaction.TransactionWorkload;
 import io.flaredb.it.torture.verdict.AvailabilityAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
@@ -160,7 +162,8 @@ public final class Torture {
             OperationStats stats = new OperationStats();
             Timeline timeline = new Timeline(stats);
             timeline.log("seed=" + options.seed() + " options=" + options);
-            Recovery recovery = new Recovery(cluster, problems, timeline);
+            RangeChanger rangeChanger = new RangeChanger(cluster.operator(), options.regions());
+            Recovery recovery = new Recovery(cluster, problems, timeline, rangeChanger);
             recovery.awaitHealthy();
             FlareDb longTimeoutClient = cluster.client(LONG_TIMEOUT);
             StaticDataSet.write(longTimeoutClient, options.regions());
@@ -201,6 +204,9 @@ public final class Torture {
                             probes(clients, options.regions()), stats::nanos, problems);
             FaultScheduler scheduler =
                     new FaultScheduler(cluster, plan, recovery, availability, timeline, problems);
+            if (options.faults().contains(FaultType.SPLIT)) {
+                rangeChanger.start(options.seed());
+            }
             boolean unrecovered = false;
             try {
                 scheduler.run(options.duration());
@@ -212,6 +218,7 @@ public final class Torture {
                 problems.report(
                         ProblemLog.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
             }
+            rangeChanger.stop();
             timestamps.stop();
             workload.stop();
             staticData.stop();
@@ -256,7 +263,9 @@ public final class Torture {
                             verdicts,
                             coverage,
                             countLogLines(options.report(), SNAPSHOT_INSTALLED),
-                            countLogLines(options.report(), STEP_STARTED));
+                            countLogLines(options.report(), STEP_STARTED),
+                            rangeChanger.splits(),
+                            rangeChanger.merges());
             report.write();
             if (report.verdict() == Verdict.HOLDS) {
                 cluster.discardData();

@@ -25,7 +25,9 @@ record TortureReport(
         HistoryCheck verdicts,
         CoordinationWorkload.Coverage coverage,
         long snapshots,
-        long steps) {
+        long steps,
+        long splits,
+        long merges) {
     /** The overall verdict. */
     enum Verdict {
         /** All checks passed. */
@@ -52,7 +54,7 @@ record TortureReport(
     String summary() {
         return ("torture: seed=%d minutes=%d tried=%d acknowledged=%d unknown=%d failed=%d"
                         + " resolved=%d"
-                        + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d keys=%d range-deletes=%d"
+                        + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d splits=%d merges=%d keys=%d range-deletes=%d"
                         + " watch-events=%d resyncs=%d expirations=%d locks=%d fenced-writes=%d"
                         + " transactions=%d transfers=%d audits=%d"
                         + " violations=%d lost=%d doubled=%d"
@@ -73,6 +75,8 @@ record TortureReport(
                         timeline.summary(),
                         snapshots,
                         steps,
+                        splits,
+                        merges,
                         verdicts.keys(),
                         rangeDeletes(),
                         coverage.watchEvents(),

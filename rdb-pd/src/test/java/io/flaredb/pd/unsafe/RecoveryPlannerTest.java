@@ -3,6 +3,7 @@ package io.flaredb.pd.unsafe;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.RecoveryState;
@@ -142,5 +143,36 @@ final class RecoveryPlannerTest {
         assertThat(replanned.getRegion().getPeers(0).getStoreId()).isEqualTo(4);
         assertThat(replanned.getRegion().getEpoch().getConfVersion())
                 .isGreaterThan(confirmed.getRegion().getEpoch().getConfVersion());
+    }
+
+    private static Region rightHalf() {
+        return REGION.toBuilder().setId(2).setStartKey(ByteString.copyFromUtf8("m")).build();
+    }
+
+    @Test
+    void childWithoutAReplicaGetsItsKeysFromAParentThatMissedTheSplit() {
+        state =
+                state.withRegion(
+                                RegionRoute.newBuilder()
+                                        .setRegion(
+                                                REGION.toBuilder()
+                                                        .setEndKey(rightHalf().getStartKey()))
+                                        .build())
+                        .withRegion(RegionRoute.newBuilder().setRegion(rightHalf()).build());
+        report(replica(1, 7, 50));
+        assertThat(plan(2L, 3L).getRegions(1).getParentRegionId()).isOne();
+        assertThat(plan(2L, 3L).getRegions(1).getSource()).isEqualTo(peer(1));
+
+        report(replica(1, 7, 50).setEndKey(rightHalf().getStartKey()).setMergeSource(rightHalf()));
+        assertThat(plan(2L, 3L).getRegions(0).getCommitMerge()).isFalse();
+
+        report(replica(1, 7, 50).setEndKey(rightHalf().getStartKey()));
+        assertThat(plan(2L, 3L).getRegions(1).hasSource()).isFalse();
+    }
+
+    @Test
+    void commitsAMergeWhoseSourceHasNoRouteAnyLonger() {
+        report(replica(1, 7, 50).setMergeSource(rightHalf()));
+        assertThat(plan(2L, 3L).getRegions(0).getCommitMerge()).isTrue();
     }
 }

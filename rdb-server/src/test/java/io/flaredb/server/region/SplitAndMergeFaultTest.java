@@ -22,6 +22,7 @@ import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
@@ -320,5 +321,45 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         stop(3);
         commit(attempt);
         recoverOnThirdStore(planOf(leader(LEFT).descriptor()).setCommitMerge(true));
+    }
+
+    @Test
+    void regionSplitsWhileItsSnapshotAndThatOfItsChildAreInFlight() {
+        stop(3);
+        Random random = new Random(1);
+        for (int i = 0; i < 32; i++) {
+            byte[] value = new byte[1 << 20];
+            random.nextBytes(value);
+            var put =
+                    new RaftCommand.Write(
+                            new Command.RawPut(
+                                    Bytes.utf8((char) ('a' + i % 26) + "-" + i),
+                                    Bytes.wrap(value)));
+            onLeader(LEFT, leader -> leader.propose(put).join());
+        }
+        long child = split();
+        compactLogs();
+        start(3);
+        eventually(() -> replica(3, LEFT).orElseThrow().state().leader() != null);
+        long second =
+                onLeader(
+                                LEFT,
+                                leader ->
+                                        nodeOf(leader)
+                                                .rangeChanges()
+                                                .split(leader, Bytes.utf8("f"), false))
+                        .getRight()
+                        .getId();
+        eventually(() -> replica(3, child).isPresent());
+        long third =
+                onLeader(
+                                child,
+                                leader ->
+                                        nodeOf(leader)
+                                                .rangeChanges()
+                                                .split(leader, Bytes.utf8("t"), false))
+                        .getRight()
+                        .getId();
+        assertConverges(LEFT, child, second, third);
     }
 }

@@ -94,7 +94,8 @@ public final class RecoveryClient {
                                         RegionInfo::id, region -> region.epoch().confVersion()));
         for (RegionRecovery recovery : plan.getRegionsList()) {
             Region planned = recovery.getRegion();
-            if (confVersions.getOrDefault(planned.getId(), 0L)
+            // A region is gone if the log of its neighbor has merged it.
+            if (confVersions.getOrDefault(planned.getId(), Long.MAX_VALUE)
                     < planned.getEpoch().getConfVersion()) {
                 throw new RetryableException(
                         "store %s has not recovered region %s yet"

@@ -51,7 +51,7 @@ class WatchProgressTest {
     }
 
     @Test
-    void sendsAPositionOnlyToItsOwnRegion() {
+    void sendsAPositionToAnyRegionThatHasItsKeys() {
         SubrangeState subrange = scannedUntil("c").subrange(A);
         RegionContext context = RegionContext.getDefaultInstance();
 
@@ -62,7 +62,7 @@ class WatchProgressTest {
 
         assertThat(own.getEndKey()).isEqualTo(ByteString.copyFromUtf8("m"));
         assertThat(own.getPosition().getLogIndex()).isEqualTo(10);
-        assertThat(other.hasPosition()).isFalse();
+        assertThat(other.getPosition()).isEqualTo(own.getPosition());
     }
 
     @Test

@@ -39,6 +39,8 @@ public enum FaultType {
     SNAPSHOT,
     /** Compacts the data and the Raft logs of the servers. */
     COMPACT,
+    /** Splits and merges regions during all other faults, and in rounds of its own. */
+    SPLIT,
     /** Kills, pauses or isolates the PD's leader, moves its clock, or transfers its leadership. */
     PD,
     /** Destroys a node, which the cluster must then replace by itself. */
@@ -65,6 +67,7 @@ public enum FaultType {
             case MEMBERSHIP -> new MembershipFault();
             case SNAPSHOT -> new SnapshotFault();
             case COMPACT -> new CompactFault();
+            case SPLIT -> new SplitFault();
             case PD -> new PdFault();
             case LOSE -> new NodeLossFault();
             case DECOMMISSION -> new DecommissionFault();
@@ -82,6 +85,7 @@ public enum FaultType {
                     MEMBERSHIP,
                     SNAPSHOT,
                     COMPACT,
+                    SPLIT,
                     PD,
                     LOSE,
                     DECOMMISSION,

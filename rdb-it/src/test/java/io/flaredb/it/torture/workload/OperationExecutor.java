@@ -198,14 +198,14 @@ public final class OperationExecutor {
         return stats.nanos();
     }
 
-    /** Every write stays within one region, so a partial result is an error. */
+    /** A split can divide a write. Each key of a partial result may or may not be written. */
     private static Result<WriteOutcome> fromResolvedWrite(WriteOutcome outcome) {
         return switch (outcome) {
             case WriteOutcome.Written _ -> new Result.Completed<>(outcome);
             case WriteOutcome.NotApplied _ -> new Result.NoEffect<>();
-            case WriteOutcome.PartiallyWritten _,
-                    WriteOutcome.PartiallyDeleted _,
-                    WriteOutcome.Commit _,
+            case WriteOutcome.PartiallyWritten _, WriteOutcome.PartiallyDeleted _ ->
+                    new Result.Unknown<>();
+            case WriteOutcome.Commit _,
                     WriteOutcome.Swap _,
                     WriteOutcome.Batch _,
                     WriteOutcome.LeaseGranted _,
