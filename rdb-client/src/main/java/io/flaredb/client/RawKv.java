@@ -99,7 +99,8 @@ public interface RawKv {
 
     /**
      * Writes several keys. The write is atomic within each region, but not across regions. A region
-     * can split between any two keys that do not share a protected prefix.
+     * can split between any two keys that do not share a {@linkplain
+     * io.flaredb.client.admin.Cluster#protectPrefix protected prefix}.
      *
      * @param entries at most 10,000 entries with at most 16 MiB of keys and values
      * @throws OutcomeUnknownException if the outcome is unknown or only some regions applied their

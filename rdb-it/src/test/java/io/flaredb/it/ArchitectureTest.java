@@ -287,6 +287,7 @@ class ArchitectureTest {
                         "store.ClusterClient$PageLimit",
                         "pd.PdChannel",
                         "session.SessionExpiredException",
+                        "spi.CrossRegionException",
                         "watcher.WatchConsumer",
                         "watcher.WatchConsumer$Source");
     }

@@ -1,5 +1,6 @@
 package io.flaredb.cli.export;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.BulkCommand;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
@@ -9,8 +10,12 @@ import io.flaredb.client.FlareDb;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -26,6 +31,8 @@ import picocli.CommandLine.Parameters;
                     "  {\"space\":\"cas\",\"key\":\"a\",\"value\":\"1\",\"ttl_ms\":60000}"
         })
 public final class ImportCommand extends BulkCommand {
+    private static final int SAMPLES = 1_024;
+
     @Parameters(
             paramLabel = "FILE",
             arity = "0..1",
@@ -49,12 +56,36 @@ public final class ImportCommand extends BulkCommand {
     private long importFile(FlareDb db) {
         try (InputStream in = new FileInputStream(file)) {
             Path path = Path.of(file);
-            return importAll(
-                    db,
-                    in,
-                    Files.isRegularFile(path) ? Files.size(path) : ProgressBar.UNKNOWN_TOTAL);
+            if (!Files.isRegularFile(path)) {
+                return importAll(db, in, ProgressBar.UNKNOWN_TOTAL);
+            }
+            long sizeBytes = Files.size(path);
+            db.cluster().preSplit(sizeBytes, () -> sampleKeys(path));
+            return importAll(db, in, sizeBytes);
         } catch (IOException e) {
             throw new CommandException(ExitCode.FAILED, "cannot read " + e.getMessage());
+        }
+    }
+
+    /**
+     * Reads the keys of lines at equal distances. Returns none after an error, which the import
+     * then reports.
+     */
+    private static List<Bytes> sampleKeys(Path path) {
+        List<Bytes> keys = new ArrayList<>();
+        try (FileChannel channel = FileChannel.open(path)) {
+            for (int i = 0; i < SAMPLES; i++) {
+                channel.position(channel.size() / SAMPLES * i);
+                BoundedLineReader lines = new BoundedLineReader(Channels.newInputStream(channel));
+                lines.next(); // incomplete
+                byte[] line = lines.next();
+                if (line != null) {
+                    keys.add(ExportEntry.parse(line).key());
+                }
+            }
+            return keys;
+        } catch (IOException | IllegalArgumentException e) {
+            return List.of();
         }
     }
 

@@ -17,6 +17,10 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Empty;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.NodeDirectory;
 import io.flaredb.node.NodeServer;
@@ -571,6 +575,37 @@ class RpcAccessTest {
             assertThat(alice.resolveWrite(resolve).getIncrement()).isEqualTo(applied);
             assertThat(alice.casIncrement(increment)).isEqualTo(applied);
         }
+    }
+
+    @Test
+    void permissionsHoldThroughASplitAndAMerge() {
+        Bytes key = Bytes.utf8("app/split");
+        try (FlareDb admin = javaClient("admin");
+                FlareDb alice = javaClient("alice")) {
+            alice.raw().put(key, key);
+            assertThatThrownBy(() -> alice.cluster().splitRegion(key))
+                    .isInstanceOf(AccessDeniedException.class);
+            alice.cluster().preSplit(Long.MAX_VALUE, () -> List.of(key, key));
+
+            long right = admin.cluster().splitRegion(key);
+            long left = admin.cluster().regions().getFirst().id();
+            assertThat(alice.raw().get(key)).contains(key);
+            assertThatThrownBy(() -> alice.raw().get(Bytes.utf8("other")))
+                    .isInstanceOf(AccessDeniedException.class);
+            assertThatThrownBy(() -> alice.cluster().mergeRegions(left, right))
+                    .isInstanceOf(AccessDeniedException.class);
+
+            admin.cluster().mergeRegions(left, right);
+            alice.raw().delete(key);
+        }
+    }
+
+    private FlareDb javaClient(String user) {
+        return FlareDb.connect(
+                addresses.getFirst().toString(),
+                FlareDbOptions.defaults()
+                        .withCredentials(ca.client(user).channelCredentials())
+                        .withTimeout(Duration.ofMinutes(1)));
     }
 
     @Test

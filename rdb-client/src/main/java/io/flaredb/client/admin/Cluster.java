@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Supplier;
 
 /**
  * Cluster metadata from the placement driver, and administrative operations on stores and regions.
@@ -249,6 +250,20 @@ public interface Cluster {
      * @throws RequestRejectedException if the stores cannot hold another region
      */
     long splitRegion(Bytes key);
+
+    /**
+     * Creates up to 64 regions for a bulk load, so that it fills each to half of {@link
+     * ClusterSettings#regionMaxSizeBytes}. Regions that stay small are merged again automatically.
+     *
+     * <p>This is only an optimization. It skips keys inside protected prefixes, and returns
+     * normally at the first other failure, such as a missing permission. It does nothing in an
+     * embedded store.
+     *
+     * @param sizeBytes the size of the data
+     * @param sampleKeys returns about a thousand keys at equal distances in the data, in any order.
+     *     It is called only if the data exceeds one region.
+     */
+    void preSplit(long sizeBytes, Supplier<List<Bytes>> sampleKeys);
 
     /**
      * Merges two neighboring regions, given in either order. If their replicas are on different

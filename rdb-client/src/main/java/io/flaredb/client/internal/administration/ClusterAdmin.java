@@ -39,6 +39,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.LongFunction;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link Cluster}. Most changes need a remote backend. Thread-safe. */
@@ -270,6 +271,11 @@ public final class ClusterAdmin implements Cluster {
     @Override
     public long splitRegion(Bytes key) {
         return new RangeChange(backend, runner).split(key);
+    }
+
+    @Override
+    public void preSplit(long sizeBytes, Supplier<List<Bytes>> sampleKeys) {
+        new PreSplitter(backend, runner).run(sizeBytes, sampleKeys);
     }
 
     @Override

@@ -10,9 +10,11 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
+import io.flaredb.client.internal.administration.PreSplitter;
 import io.flaredb.client.internal.backups.BackupRpcs.RegionState;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.kv.RestoreRegionRequest;
 import io.flaredb.proto.kv.RestoreRegionRequest.Begin;
 import io.flaredb.proto.kv.RestoreRegionRequest.Cancel;
@@ -23,6 +25,7 @@ import io.flaredb.proto.kv.RestoreStatus;
 import io.flaredb.proto.kv.RestoreStatus.Phase;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import java.io.UncheckedIOException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -35,6 +38,8 @@ import java.util.concurrent.CompletableFuture;
  * first, so that region decides between concurrent attempts.
  */
 final class RestoreAttempt {
+    private static final int SAMPLES = 1_024;
+
     private final BackupRpcs cluster;
     private final BackupChain chain;
     private final BackupManifest manifest;
@@ -89,6 +94,11 @@ final class RestoreAttempt {
     /** Returns the version base. */
     private long restore(List<RegionState> initial) {
         requireEmpty(initial); // so that a cluster in use is not closed at all
+        if (initial.stream()
+                .noneMatch(region -> region.isIn(Phase.CLOSED) || region.isIn(Phase.LOADING))) {
+            new PreSplitter(cluster.backend(), cluster.runner())
+                    .run(manifest.getDataBytes(), this::sampleKeys);
+        }
         closeAll(initial);
         List<RegionState> regions = cluster.regions();
         requireEmpty(regions); // no write can follow this check
@@ -111,6 +121,21 @@ final class RestoreAttempt {
         cluster.importPolicy(manifest.getPolicy(), attempt);
         open(regions, attempt);
         return versionBase;
+    }
+
+    private List<Bytes> sampleKeys() {
+        long intervalBytes = manifest.getDataBytes() / SAMPLES + 1;
+        List<Bytes> keys = new ArrayList<>();
+        try (ChainReader entries = new ChainReader(chain)) {
+            for (long readBytes = 0; entries.hasNext(); ) {
+                BackupEntry entry = entries.next();
+                readBytes += ChainReader.sizeOf(entry);
+                while (keys.size() < Math.min(SAMPLES, readBytes / intervalBytes)) {
+                    keys.add(Bytes.wrap(entry.getKey().toByteArray()));
+                }
+            }
+        }
+        return keys;
     }
 
     /**

@@ -1,0 +1,49 @@
+package io.flaredb.client.internal.administration;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.Backend;
+import java.util.List;
+import java.util.function.Supplier;
+
+/**
+ * Implements {@link io.flaredb.client.admin.Cluster#preSplit}. Each request has the client's
+ * timeout.
+ */
+public record PreSplitter(Backend backend, OperationRunner runner) {
+    /**
+     * The new regions start on the stores of their parent, which hold a limited number of replicas.
+     */
+    private static final int MAX_REGIONS = 64;
+
+    public void run(long sizeBytes, Supplier<List<Bytes>> sampleKeys) {
+        try {
+            long maxBytes = FutureWaiter.read(runner.start(backend::settings)).regionMaxSizeBytes();
+            if (maxBytes == 0 || sizeBytes <= maxBytes) {
+                return;
+            }
+            List<Bytes> sorted = sampleKeys.get().stream().sorted().toList();
+            long regions =
+                    Math.min(sizeBytes / (maxBytes / 2) + 1, Math.min(MAX_REGIONS, sorted.size()));
+            // In descending order, no split has to wait for the region that the previous one
+            // created.
+            for (long i = regions - 1; i > 0; i--) {
+                split(sorted.get((int) (i * sorted.size() / regions)));
+            }
+        } catch (FlareDbException e) {
+            // The regions split by size instead, and the load itself reports an unavailable
+            // cluster.
+        }
+    }
+
+    private void split(Bytes key) {
+        try {
+            FutureWaiter.change(runner.start(deadline -> backend.splitRegion(key, true, deadline)));
+        } catch (InvalidRequestException e) {
+            // The key is a boundary already, or it is inside a protected prefix.
+        }
+    }
+}
