@@ -193,6 +193,8 @@ public final class HeartbeatTask implements Runnable {
         }
         fullDiskHandler.check();
         banDetector.check();
+        leaderlessHeartbeats.keySet().removeIf(id -> regions.find(id) == null);
+        rejectedRegions.removeIf(id -> regions.find(id) == null);
         startMaintenanceIfDue();
         // Compact only if that frees enough space, because lagging followers would then need a
         // snapshot.
@@ -306,6 +308,7 @@ public final class HeartbeatTask implements Runnable {
      */
     private List<Region> changedRegions() {
         return regions.all().stream()
+                .filter(region -> !region.isMembershipAssumed())
                 .map(RegionPeer::descriptor)
                 .filter(region ->
                         region.getEpoch().getVersion()
@@ -374,6 +377,7 @@ public final class HeartbeatTask implements Runnable {
             return;
         }
         lastSessionExpiryNanos = clock.nanoTime();
+        leaderships.keySet().removeIf(id -> regions.find(id) == null);
         long cutoffMillis = clock.currentTimeMillis() - sessionTtl.toMillis();
         for (RegionPeer region : regions.all()) {
             if (region.isLeader()

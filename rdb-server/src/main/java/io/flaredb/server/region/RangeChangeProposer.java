@@ -29,11 +29,14 @@ record RangeChangeProposer(RegionPeer region, GroupState state, Region descripto
                 region,
                 () -> {
                     region.checkIsLeader();
-                    try (var proposer =
-                            new RangeChangeProposer(
-                                    region,
-                                    region.state(),
-                                    ConfChangeCoordinator.upToDateDescriptor(region))) {
+                    GroupState state = region.state();
+                    // A frozen region cannot update its descriptor, and must be able to log its
+                    // release.
+                    Region descriptor =
+                            region.mergePhase().isFrozen()
+                                    ? region.descriptor()
+                                    : ConfChangeCoordinator.upToDateDescriptor(region);
+                    try (var proposer = new RangeChangeProposer(region, state, descriptor)) {
                         return change.apply(proposer);
                     }
                 });

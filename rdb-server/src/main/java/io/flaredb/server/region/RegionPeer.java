@@ -712,7 +712,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * Returns whether the local descriptor lists this peer although no committed descriptor does.
      * The flag is not persisted.
      */
-    boolean isMembershipAssumed() {
+    public boolean isMembershipAssumed() {
         return membershipAssumed;
     }
 

@@ -362,4 +362,13 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
                         .getId();
         assertConverges(LEFT, child, second, third);
     }
+
+    @Test
+    void frozenSourceIsReleasedAlthoughPdDisputesItsPeers() {
+        long child = split();
+        freeze(child);
+        leader(child).assumeMembership();
+        leader(LEFT).endChange();
+        put(child, "y");
+    }
 }
