@@ -19,10 +19,12 @@ import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.snapshot.Snapshot;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,6 +43,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Requests through splits and merges. Each test starts with one region. */
 @Timeout(300)
@@ -164,7 +167,7 @@ abstract class SplitMergeContract {
     @Tag("full")
     void mixedWorkloadHasNoFailureUnderContinuousSplitsAndMerges() {
         KEYS.forEach(key -> db.cas().put(key, utf8("0")));
-        List<IntConsumer> workloads =
+        runUnderSplitsAndMerges(
                 List.of(
                         this::writeReadAndDelete,
                         this::attachAndRevoke,
@@ -173,7 +176,38 @@ abstract class SplitMergeContract {
                         round ->
                                 assertThat(db.cas().increment(utf8("q/count"), 1).value())
                                         .isEqualTo(round),
-                        _ -> assertThat(db.cluster().health().problems()).isEmpty());
+                        _ -> assertThat(db.cluster().health().problems()).isEmpty()));
+    }
+
+    @Test
+    @Tag("full")
+    void backupIsCompleteAndConsistentUnderContinuousSplitsAndMerges(@TempDir Path directory) {
+        KEYS.forEach(key -> db.cas().put(key, utf8("0")));
+        db.raw().batchPut(entries("", utf8("v")));
+        List<Path> backups = new ArrayList<>();
+
+        runUnderSplitsAndMerges(
+                List.of(
+                        _ -> incrementAll(),
+                        round -> {
+                            backups.add(directory.resolve("backup" + round));
+                            BackupInfo backup = db.backups().create(backups.getLast());
+                            assertThat(backup.rawKeys()).isEqualTo(KEYS.size());
+                            assertThat(backup.casKeys()).isEqualTo(KEYS.size());
+                        }));
+
+        try (FlareDb restored =
+                FlareDb.openEmbedded(directory.resolve("restored"), FlareDbContract.OPTIONS)) {
+            restored.backups().restore(backups.get(backups.size() / 2));
+            assertThat(restored.cas().scan(KeyRange.ALL))
+                    .hasSameSizeAs(KEYS)
+                    .extracting(VersionedEntry::value)
+                    .containsOnly(restored.cas().get(KEYS.getFirst()).orElseThrow().value());
+        }
+    }
+
+    /** Repeats each workload on its own thread, with round numbers from 1. */
+    void runUnderSplitsAndMerges(List<IntConsumer> workloads) {
 
         try (ExecutorService threads = Executors.newCachedThreadPool()) {
             var changes =

@@ -54,7 +54,11 @@ record MergeCoordinator(StorageEngine engine, PeerRegistry regions, ReplicaFlush
         checkNeighbors(proposer, source, right);
         checkContent(target, source);
         // Finds a failed replica, and does most of the flushing, while the source still serves.
-        proposer.awaitReplicas(flushBoth(proposer, right), RangeChangeCoordinator.FLUSH_TIMEOUT);
+        proposer.awaitReplicas(
+                CompletableFuture.allOf(
+                        flusher.flushAllUnlessIdle(proposer.descriptor()),
+                        flusher.flushAllUnlessIdle(right)),
+                RangeChangeCoordinator.FLUSH_TIMEOUT);
 
         MergeSource attempt = attemptOf(right);
         proposer.proposeWhenIdle(new Merge(Step.PREPARE, attempt));
@@ -65,17 +69,14 @@ record MergeCoordinator(StorageEngine engine, PeerRegistry regions, ReplicaFlush
                     Duration.ZERO,
                     "region " + sourceId + " is busy with transactions or another change");
         }
-        CompletableFuture<Void> flushed = flushBoth(proposer, right);
+        CompletableFuture<Void> flushed =
+                CompletableFuture.allOf(
+                        flusher.flushAll(proposer.descriptor()), flusher.flushAll(right));
         checkContent(target, source);
         proposer.awaitReplicas(flushed, FROZEN_TIMEOUT);
         FailPoint.MERGE_FROZEN.reached();
         proposer.proposeWhenIdle(new Merge(Step.COMMIT, attempt));
         return target.descriptor();
-    }
-
-    private CompletableFuture<Void> flushBoth(RangeChangeProposer target, Region source) {
-        return CompletableFuture.allOf(
-                flusher.flushAll(target.descriptor()), flusher.flushAll(source));
     }
 
     static MergeSource attemptOf(Region source) {

@@ -1,6 +1,7 @@
 package io.flaredb.server.region;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
@@ -269,14 +270,19 @@ public final class PeerRegistry {
     private void checkNoOverlap(RegionPeer created) {
         synchronized (splitLock) {
             for (RegionPeer existing : peers.values()) {
-                if (!existing.id().equals(created.id())
-                        && !existing.range().intersect(created.range()).isEmpty()) {
+                if (!existing.id().equals(created.id()) && ownsKeysIn(existing, created.range())) {
                     throw new IllegalArgumentException(
                             "region %s overlaps region %s on this store"
                                     .formatted(created.id(), existing.id()));
                 }
             }
         }
+    }
+
+    /** A snapshot that follows a merge widens the applied range long before it is published. */
+    private static boolean ownsKeysIn(RegionPeer replica, KeyRange range) {
+        return !replica.range().intersect(range).isEmpty()
+                || !replica.stateMachine().bounds().range().intersect(range).isEmpty();
     }
 
     /** A crash during a split can leave a seeded log without a descriptor. */

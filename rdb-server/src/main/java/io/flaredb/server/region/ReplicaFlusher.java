@@ -56,6 +56,18 @@ public record ReplicaFlusher(
                 region.getPeersCount() - 1);
     }
 
+    /**
+     * Like {@link #flushAll}, but only checks that the replicas run if the local one has applied
+     * nothing since its snapshot. An install also counts entries without effect, so the other
+     * replicas of an idle region may never reach that index.
+     */
+    CompletableFuture<Void> flushAllUnlessIdle(Region region) {
+        RegionId id = new RegionId(region.getId());
+        return engine.appliedIndex(id) < engine.replicas().log(id).firstIndex()
+                ? flush(region, 0, region.getPeersCount() - 1)
+                : flushAll(region);
+    }
+
     private CompletableFuture<Void> flush(Region region, long index, int requiredOthers) {
         RegionId id = new RegionId(region.getId());
         AtomicInteger missing = new AtomicInteger(requiredOthers);

@@ -371,4 +371,21 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         leader(LEFT).endChange();
         put(child, "y");
     }
+
+    @Test
+    void idleRegionsMergeOnAStoreWhoseSnapshotEndedWithAnElection() {
+        long child = split();
+        start(4);
+        for (long region : List.of(LEFT, child)) {
+            lead(region, 2);
+            lead(region, 3);
+            onLeader(region, leader -> leader.group().snapshot().thenApply(_ -> true).join());
+            onLeader(region, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+        }
+        lead(LEFT, 4);
+
+        merge(child);
+
+        assertConverges(LEFT);
+    }
 }

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.meta.RegionBounds;
 import org.junit.jupiter.api.Test;
 
 class SplitAndMergeTest extends SplitAndMergeFixture {
@@ -70,5 +72,23 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         registry.removeMerged(leader(child));
         assertThatThrownBy(() -> registry.createMissing(descriptor, descriptor.getPeers(0)))
                 .hasMessageContaining("has or had a replica");
+    }
+
+    @Test
+    void rangeThatASnapshotIsStillInstallingGetsNoSecondReplica() {
+        startCluster(1);
+        long child = split();
+        Region later = leader(child).descriptor().toBuilder().setId(child + 100).build();
+        PeerRegistry registry = stores.node(1).router().registry();
+        registry.removeMerged(leader(child));
+        put(LEFT, "k");
+        // An install stores the merged range first, and publishes it last.
+        try (var batch = stores.node(1).engine().replicas().newBatch(new RegionId(LEFT))) {
+            batch.advanceBounds(new RegionBounds(3, KeyRange.ALL));
+            batch.commit();
+        }
+
+        assertThatThrownBy(() -> registry.createMissing(later, later.getPeers(0)))
+                .hasMessageContaining("overlaps region 1");
     }
 }
