@@ -1,7 +1,6 @@
 package io.flaredb.raft.transport;
 
 import com.google.protobuf.Message;
-import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.rpc.RaftServerService;
@@ -25,22 +24,27 @@ import org.jspecify.annotations.Nullable;
  */
 final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesRequest> {
 
-    /** A replica with a smaller backlog is never throttled. */
+    /**
+     * A replica with a smaller backlog is throttled only if it exceeds an equal share of the
+     * budget.
+     */
     private static final long MIN_THROTTLED_BYTES = 4L << 20;
 
-    private final long maxBacklogBytes = HeapBudget.UNAPPLIED_ENTRIES.bytes();
+    private final long maxBacklogBytes;
 
     /**
      * The lower threshold for resuming. After one successful probe the leader sends up to 32
      * requests, which must fit.
      */
-    private final long resumeBacklogBytes = maxBacklogBytes / 4 * 3;
+    private final long resumeBacklogBytes;
 
     // keyed by group and peer ID
     private final Map<String, ApplyBacklog> backlogs = new ConcurrentHashMap<>();
 
-    AppendEntriesHandler(Executor executor) {
+    AppendEntriesHandler(Executor executor, long maxBacklogBytes) {
         super(executor, AppendEntriesResponse.getDefaultInstance());
+        this.maxBacklogBytes = maxBacklogBytes;
+        this.resumeBacklogBytes = maxBacklogBytes / 4 * 3;
     }
 
     @Override
@@ -77,10 +81,11 @@ final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesReque
      *
      * @param request the request; it has no entries if the leader is probing after a rejection
      */
-    private boolean isTooFarBehind(Node replica, AppendEntriesRequest request) {
+    boolean isTooFarBehind(Node replica, AppendEntriesRequest request) {
         ApplyBacklog backlog = backlogOf(replica, request);
+        long shareBytes = maxBacklogBytes / Math.max(1, backlogs.size());
         boolean isProbe = request.getEntriesCount() == 0;
-        if (backlog.bytes() > MIN_THROTTLED_BYTES
+        if (backlog.bytes() > Math.min(MIN_THROTTLED_BYTES, shareBytes)
                 && totalBacklogBytes() > (isProbe ? resumeBacklogBytes : maxBacklogBytes)
                 && replica.getLastCommittedIndex() > replica.getLastAppliedLogIndex()) {
             return true;

@@ -2,6 +2,7 @@ package io.flaredb.raft.transport;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.Frame;
@@ -85,7 +86,8 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     /** Each snapshot install occupies a thread for the whole transfer. */
     private final ThreadPoolExecutor installPool;
 
-    private final AppendEntriesHandler entries = new AppendEntriesHandler(RaftScheduler::run);
+    private final AppendEntriesHandler entries =
+            new AppendEntriesHandler(RaftScheduler::run, HeapBudget.UNAPPLIED_ENTRIES.bytes());
     private final RpcProcessor<InstallSnapshotRequest> install;
     private final RequestVoteRequestProcessor vote = new RequestVoteRequestProcessor(votePool);
     private final TimeoutNowRequestProcessor timeoutNow = new TimeoutNowRequestProcessor(votePool);
