@@ -97,6 +97,8 @@
                     <exclude>**/ProtobufMsgFactory*</exclude>
                     <exclude>**/SignalHelper*</exclude>
                     <exclude>**/SystemPropertyUtil*</exclude>
+                    <!-- Replaced in rdb-raft. -->
+                    <exclude>**/RpcUtils*</exclude>
                     <!-- Regenerated below. -->
                     <exclude>**/*Outter*</exclude>
                     <exclude>**/RpcRequests*</exclude>
@@ -122,6 +124,10 @@
                 <relocation>
                   <pattern>com.alipay.sofa.jraft.util.SystemPropertyUtil</pattern>
                   <shadedPattern>io.flaredb.shaded.patch.JRaftSettings</shadedPattern>
+                </relocation>
+                <relocation>
+                  <pattern>com.alipay.sofa.jraft.rpc.RpcUtils</pattern>
+                  <shadedPattern>io.flaredb.raft.jraft.JRaftRpcTasks</shadedPattern>
                 </relocation>
                 <relocation>
                   <pattern>com.google.protobuf.ZeroByteStringHelper</pattern>

@@ -25,7 +25,6 @@ public final class JRaftSettings {
             Map.of(
                     "jraft.closure.threadpool.size.max", MAX_POOL_THREADS,
                     "jraft.internal.closure.threadpool.size.max", MAX_POOL_THREADS,
-                    "jraft.rpc.closure.threadpool.size.max", MAX_POOL_THREADS,
                     "jraft.max_collector_size_per_thread", CACHED_BUFFERS_PER_THREAD);
 
     private JRaftSettings() {}

@@ -367,7 +367,8 @@ public final class RaftHost implements AutoCloseable {
         nodeOptions.setSharedSnapshotTimer(true);
         nodeOptions.setSharedTimerPool(sharedTimers);
         nodeOptions.setTimerPoolSize(2);
-        nodeOptions.setRpcProcessorThreadPoolSize(3);
+        // A third of this per-group pool is permanent, so its thread exits after an election.
+        nodeOptions.setRpcProcessorThreadPoolSize(2);
         nodeOptions.setAppendEntriesExecutors(JRaftExecutors.responseExecutors());
         nodeOptions.setDisableCli(true);
         io.flaredb.shaded.jraft.option.RaftOptions raft =

@@ -43,10 +43,23 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
         return new BoundedDelayScheduler(super.getRaftScheduler(shared, workers, name));
     }
 
+    /**
+     * Rounds a delay to the nearest tick, so that the heartbeats of many groups are due together.
+     */
+    static long alignToTick(long nowNanos, long delayNanos) {
+        long tick = TimeUnit.MILLISECONDS.toNanos(TICK_MILLIS);
+        return delayNanos < tick
+                ? delayNanos
+                : delayNanos + tick / 2 - Math.floorMod(nowNanos + delayNanos + tick / 2, tick);
+    }
+
     private record BoundedDelayScheduler(Scheduler delegate) implements Scheduler {
         @Override
         public ScheduledFuture<?> schedule(Runnable task, long delay, TimeUnit unit) {
             long nanos = Math.min(unit.toNanos(delay), MAX_DELAY.toNanos());
+            if (JRaftRpcTasks.isFromReplicator(task)) {
+                nanos = alignToTick(System.nanoTime(), nanos);
+            }
             return delegate.schedule(task, nanos, TimeUnit.NANOSECONDS);
         }
 

@@ -15,7 +15,6 @@ import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.shaded.jraft.Status;
 import io.flaredb.shaded.jraft.entity.Task;
-import io.flaredb.shaded.jraft.rpc.RpcUtils;
 import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotExecutorImpl;
 import io.flaredb.shaded.jraft.util.RpcFactoryHelper;
@@ -112,8 +111,7 @@ class JRaftCompatibilityTest {
         assertThat(
                         List.of(
                                 Utils.MAX_CLOSURE_EXECUTOR_POOL_SIZE,
-                                Utils.MAX_INTERNAL_CLOSURE_EXECUTOR_POOL_SIZE,
-                                RpcUtils.MAX_RPC_CLOSURE_EXECUTOR_POOL_SIZE))
+                                Utils.MAX_INTERNAL_CLOSURE_EXECUTOR_POOL_SIZE))
                 .containsOnly(16_384);
         assertThat(Utils.MAX_COLLECTOR_SIZE_PER_THREAD).isZero();
     }

@@ -24,4 +24,12 @@ class JRaftTimerFactoryTest {
             timers.shutdown();
         }
     }
+
+    @Test
+    void alignsDelaysToTheNearestTickUnlessTheyAreShorter() {
+        long ms = 1_000_000;
+        assertThat(JRaftTimerFactory.alignToTick(20 * ms, 100 * ms)).isEqualTo(80 * ms);
+        assertThat(JRaftTimerFactory.alignToTick(-20 * ms, 100 * ms)).isEqualTo(120 * ms);
+        assertThat(JRaftTimerFactory.alignToTick(20 * ms, 10 * ms)).isEqualTo(10 * ms);
+    }
 }
