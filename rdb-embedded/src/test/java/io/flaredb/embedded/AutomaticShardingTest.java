@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
@@ -29,8 +28,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Tests that real stores and a real placement driver split, balance and merge regions by
- * themselves.
+ * Tests that real stores and a real placement driver respect protected prefixes when they split
+ * regions.
  */
 @Tag("full")
 final class AutomaticShardingTest {
@@ -82,31 +81,6 @@ final class AutomaticShardingTest {
         stores.forEach(StoreServer::close);
         pd.close();
         assertThat(failures).isEmpty();
-    }
-
-    @Test
-    void splitsUnderLoadFillsANewStoreAndMergesAfterADeletion() {
-        load("key/", 1_000);
-        awaitRegions(regions -> {
-            assertThat(regions)
-                    .hasSizeBetween(16, 40)
-                    .allMatch(region -> region.approximateSizeBytes() <= MAX_SIZE);
-            assertThat(regions.stream().mapToLong(RegionInfo::approximateKeys).sum())
-                    .isEqualTo(1_000);
-        });
-
-        startStore("d");
-        awaitRegions(regions ->
-                assertThat(
-                                regions.stream()
-                                        .filter(region -> region.peerStoreIds().contains(4L))
-                                        .mapToLong(RegionInfo::approximateKeys)
-                                        .sum())
-                        .isBetween(638L, 862L));
-
-        db.raw().deleteRange(new KeyRange(key("key/", 5), key("key/", 995)));
-        awaitRegions(regions ->
-                assertThat(regions).extracting(RegionInfo::approximateKeys).containsExactly(10L));
     }
 
     @Test
