@@ -1,5 +1,6 @@
 package io.flaredb.server.heartbeat;
 
+import com.google.common.collect.Comparators;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -28,12 +29,17 @@ final class AutoSplitter {
     private static final Duration BUSY_BACKOFF = Duration.ofSeconds(1);
     private static final Duration FAILURE_BACKOFF = Duration.ofSeconds(10);
 
+    /** An attempt costs a flush on every replica, and delays transactions. */
+    private static final Duration MAX_BACKOFF = Duration.ofSeconds(30);
+
     private final RangeEstimator estimator;
     private final RegionSizeTracker sizes;
     private final RangeChangeCoordinator rangeChanges;
     private final TimeSource clock;
     private final LogRateLimiter failureLog = new LogRateLimiter();
-    private final Map<RegionId, Long> retryAtNanos = new HashMap<>();
+    private final Map<RegionId, Retry> retries = new HashMap<>();
+
+    private record Retry(long atNanos, Duration backoff) {}
 
     AutoSplitter(
             RangeEstimator estimator,
@@ -51,11 +57,12 @@ final class AutoSplitter {
      * Blocks.
      */
     boolean splitLargest(List<RegionPeer> led, RegionSettings settings) {
-        retryAtNanos.values().removeIf(retryAt -> clock.nanoTime() - retryAt >= 0);
+        retries.values()
+                .removeIf(retry -> clock.nanoTime() - retry.atNanos() >= MAX_BACKOFF.toNanos());
         record Candidate(RegionPeer region, long bytes) {}
         List<Candidate> candidates =
                 led.stream()
-                        .filter(region -> !retryAtNanos.containsKey(region.id()))
+                        .filter(this::isDue)
                         .map(region -> new Candidate(region, sizeBytes(region)))
                         .filter(candidate -> candidate.bytes() > settings.getMaxSizeBytes())
                         .sorted(Comparator.comparingLong(Candidate::bytes).reversed())
@@ -66,6 +73,11 @@ final class AutoSplitter {
             }
         }
         return false;
+    }
+
+    private boolean isDue(RegionPeer region) {
+        Retry retry = retries.get(region.id());
+        return retry == null || clock.nanoTime() - retry.atNanos() >= 0;
     }
 
     private long sizeBytes(RegionPeer region) {
@@ -79,6 +91,7 @@ final class AutoSplitter {
             Bytes key = splitKey(region.range(), settings);
             if (key != null) {
                 rangeChanges.split(region, key, true);
+                retries.remove(region.id());
                 return true;
             }
         } catch (RegionException e) {
@@ -91,7 +104,11 @@ final class AutoSplitter {
                         e.getMessage());
             }
         }
-        retryAtNanos.put(region.id(), clock.nanoTime() + backoff.toNanos());
+        Retry last = retries.get(region.id());
+        if (last != null) {
+            backoff = Comparators.min(MAX_BACKOFF, last.backoff().multipliedBy(2));
+        }
+        retries.put(region.id(), new Retry(clock.nanoTime() + backoff.toNanos(), backoff));
         return false;
     }
 

@@ -350,7 +350,8 @@ public final class PeerRegistry {
                                 right.range().startInclusive().equals(end)
                                         && right.epochVersion() > 1
                                         && right.state().leader() == null
-                                        && !right.isMembershipAssumed())
+                                        && !engine.replicas().isInstalling(right.id())
+                                        && engine.appliedIndex(right.id()) > 0)
                         .map(right -> engine.replicas().log(right.id()))
                         .anyMatch(entries -> entries.lastIndex() < entries.firstIndex());
     }

@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.storage.meta.MergePhase;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,6 +22,7 @@ import org.slf4j.LoggerFactory;
 public final class ReplicaReconciler {
     private static final Logger log = LoggerFactory.getLogger(ReplicaReconciler.class);
     private static final long OWN_STORE = 0;
+    private static final int MAX_FROZEN_SWEEPS = 8;
 
     private final PeerRegistry regions;
     private final MembershipVerifier verifier;
@@ -31,6 +33,7 @@ public final class ReplicaReconciler {
     /** The unresponsive peers that are known to exist. */
     private final Set<Peer> existing = ConcurrentHashMap.newKeySet();
 
+    private final Map<RegionPeer, Integer> frozenSweeps = new HashMap<>();
     private Set<RegionPeer> stalled = Set.of(); // as of the last sweep
 
     /**
@@ -53,6 +56,7 @@ public final class ReplicaReconciler {
      * Starts the work that is due, without waiting for it. One thread must call it periodically.
      */
     void sweep() {
+        transferFrozenLeaders();
         Set<RegionPeer> before = stalled;
         stalled =
                 regions.all().stream()
@@ -91,6 +95,20 @@ public final class ReplicaReconciler {
                                 () ->
                                         peers.forEach(each ->
                                                 createIfMissing(each.getValue(), each.getKey()))));
+    }
+
+    /** A frozen leader does not learn of an abort if its store's replica of the target is stuck. */
+    private void transferFrozenLeaders() {
+        List<RegionPeer> frozen =
+                regions.all().stream()
+                        .filter(each -> each.isLeader() && each.mergePhase() == MergePhase.FROZEN)
+                        .toList();
+        frozenSweeps.keySet().retainAll(frozen);
+        for (RegionPeer leader : frozen) {
+            if (frozenSweeps.merge(leader, 1, Integer::sum) % MAX_FROZEN_SWEEPS == 0) {
+                var _ = leader.group().transferLeadership();
+            }
+        }
     }
 
     private void removeIfMerged(RegionPeer replica) {

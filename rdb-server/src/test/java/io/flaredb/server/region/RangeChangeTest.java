@@ -102,6 +102,11 @@ class RangeChangeTest {
         stores.close();
     }
 
+    private void split() {
+        node.rangeChanges().split(region, Bytes.utf8("m"), false);
+        held.released.complete(null);
+    }
+
     private RegionBounds shrink() {
         RegionBounds next = RaftGroups.changeRange(region, "", "m");
         held.released.complete(null);
@@ -137,8 +142,7 @@ class RangeChangeTest {
     }
 
     private void assertRedirects(RegionError error) {
-        assertThat(error.getEpochNotMatch().getCurrentRegionsList())
-                .containsExactly(region.descriptor());
+        assertThat(error.getEpochNotMatch().getCurrentRegionsList()).contains(region.descriptor());
     }
 
     @Test
@@ -173,7 +177,7 @@ class RangeChangeTest {
         var request = CasPutRequest.newBuilder().setContext(contextOf(region)).setKey(KEPT);
         request.getExpiryBuilder().setLeaseId(ByteString.copyFromUtf8("x".repeat(16)));
         var write = execute(node, KvMethod.CAS_PUT, request.build(), held);
-        shrink();
+        split();
 
         assertRedirects(write.join().getRegionError());
         assertThat(node.engine().getVersioned(Bytes.utf8("k"))).isNull();
@@ -183,14 +187,14 @@ class RangeChangeTest {
     void readFromMemoryAcrossTheChangeIsRejected() {
         put("k");
         var read = DirectCalls.get(node, region, held);
-        shrink();
+        split();
         assertRedirects(read.join().getRegionError());
     }
 
     @Test
     void scanAcrossTheChangeIsRejected() {
         var read = scan(contextOf(region));
-        shrink();
+        split();
         assertRedirects(read.join().getRegionError());
     }
 
@@ -198,7 +202,7 @@ class RangeChangeTest {
     void staleScanWithTheOldRangeIsRejected() {
         RegionContext old = stale();
         var read = scan(old);
-        shrink();
+        split();
 
         assertRedirects(read.join().getRegionError());
         assertRedirects(scan(old).join().getRegionError());

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
@@ -13,9 +14,12 @@ import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRecovery;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.storage.meta.MergePhase;
@@ -138,6 +142,43 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         assertThatThrownBy(() -> nodeOf(source).confChanges().removePeer(source, 3, true))
                 .isInstanceOf(RegionException.class);
         assertThat(source.tenure()).isNull();
+    }
+
+    @Test
+    void frozenSourceIsReleasedAlthoughTheTargetIsStuckOnItsLeadersStore() {
+        long child = split();
+        lead(child, 3);
+        freeze(child);
+        replica(3, LEFT).orElseThrow().group().close();
+        leader(LEFT).endChange();
+        put(child, "y");
+    }
+
+    @Test
+    void sourceLeaderThatHasNotSeenTheCommitServesNoStaleRead() {
+        long child = split();
+        lead(child, 3);
+        MergeSource attempt = freeze(child);
+        replica(3, LEFT).orElseThrow().group().close();
+        commit(attempt);
+        put(LEFT, "y");
+        RegionPeer source = replica(3, child).orElseThrow();
+        var request =
+                RawGetRequest.newBuilder()
+                        .setKey(ByteString.copyFromUtf8("y"))
+                        .setContext(
+                                DirectCalls.contextOf(source).toBuilder()
+                                        .setStaleRead(true)); // needs no quorum, like a lease read
+        assertThat(
+                        DirectCalls.execute(
+                                        stores.node(3),
+                                        KvMethod.RAW_GET,
+                                        request.build(),
+                                        DirectCalls.EMBEDDED)
+                                .join()
+                                .getRegionError()
+                                .hasServerIsBusy())
+                .isTrue();
     }
 
     @Test

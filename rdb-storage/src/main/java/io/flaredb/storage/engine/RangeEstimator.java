@@ -144,7 +144,7 @@ public final class RangeEstimator {
      * Both bounds move to existing keys, so a common prefix or a gap between keys costs one step.
      */
     private Bytes bisect(Bytes first, Bytes last) {
-        long half = bytesBetween(first, successor(last)) / 2;
+        long half = bytesBetween(first, last.next()) / 2;
         Bytes best = last;
         long bestError = Long.MAX_VALUE;
         Bytes low = first;
@@ -155,7 +155,7 @@ public final class RangeEstimator {
                         && high != null
                         && low.compareTo(high) < 0;
                 i++) {
-            Bytes key = firstKey(new KeyRange(between(low, high), successor(high)));
+            Bytes key = firstKey(new KeyRange(between(low, high), high.next()));
             if (key == null) {
                 break; // deleted meanwhile
             }
@@ -182,10 +182,6 @@ public final class RangeEstimator {
         int lowByte = index < low.size() ? Byte.toUnsignedInt(low.unsafeArray()[index]) : -1;
         key[index] = (byte) ((lowByte + Byte.toUnsignedInt(key[index]) + 1) / 2);
         return Bytes.wrap(key);
-    }
-
-    private static Bytes successor(Bytes key) {
-        return Bytes.wrap(Arrays.copyOf(key.unsafeArray(), key.size() + 1));
     }
 
     private long bytesBetween(Bytes start, Bytes end) {

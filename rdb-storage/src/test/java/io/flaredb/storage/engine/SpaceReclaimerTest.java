@@ -128,6 +128,7 @@ class SpaceReclaimerTest {
         forKeys(keys, (batch, i) -> batch.put(key(i), noise(1)));
         reclaimer.compactAllData();
         forKeys(keys, (batch, i) -> batch.delete(key(i)));
+        engine.pin().close(); // drains the write buffer
         assertThat(tombstonesSkippedByCount()).isEqualTo(keys);
 
         reclaim();
