@@ -132,7 +132,7 @@ init --replicas 8                      | '--replicas': '8' is not an integer bet
 dev --nodes 0                          | '--nodes': '0' is not an integer between 1 and 7
 dev --nodes 8                          | '--nodes': '8' is not an integer between 1 and 7
 dev --nodes 3 --addr 127.0.0.1:65534   | address 127.0.0.1:65534 leaves too few ports for 3 nodes
-region                                 | missing command; expected one of list, check-consistency, transfer-leader, add-peer, remove-peer
+region                                 | missing command; expected one of list, check-consistency, split, merge, transfer-leader, add-peer, remove-peer
 region check-consistency first                     | 'first' is not an integer between 0 and 18446744073709551615
 region transfer-leader                 | missing required
 region transfer-leader 2               | missing required option: '--to=STORE'

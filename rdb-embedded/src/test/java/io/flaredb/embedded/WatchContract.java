@@ -224,7 +224,14 @@ abstract class WatchContract {
         List<UnaryOperator<SubrangeState>> changes =
                 List.of(
                         s -> new SubrangeState(s.range(), s.regionId(), 99, s.index(), 0, null),
-                        s -> new SubrangeState(s.range(), 99, 0, s.index(), 0, null));
+                        s ->
+                                new SubrangeState(
+                                        s.range(),
+                                        s.regionId(),
+                                        0,
+                                        s.index() + 1_000_000,
+                                        0,
+                                        null));
 
         for (UnaryOperator<SubrangeState> change : changes) {
             List<SubrangeState> subranges = new ArrayList<>(LazyCursor.stateOf(cursor).subranges());

@@ -2,6 +2,7 @@ package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.fuzz.harness.Finding;
 import io.flaredb.fuzz.harness.FuzzHarness;
 import io.flaredb.net.HostAndPort;
@@ -92,13 +93,20 @@ abstract class StoreRpcTarget extends RpcTarget {
 
     /** Checks that the region still commits a write. */
     void checkServing() {
+        Region owner =
+                currentReplicas().stream()
+                        .filter(each -> each.range().contains(Bytes.wrap(PROBE_KEY.toByteArray())))
+                        .findAny()
+                        .map(RegionPeer::descriptor)
+                        .orElse(region); // the request may have been a split
+
         RawPutRequest put =
                 RawPutRequest.newBuilder()
                         .setContext(
                                 RegionContext.newBuilder()
                                         .setClusterId(CLUSTER_ID)
-                                        .setRegionId(region.getId())
-                                        .setRegionEpoch(region.getEpoch()))
+                                        .setRegionId(owner.getId())
+                                        .setRegionEpoch(owner.getEpoch()))
                         .setKey(PROBE_KEY)
                         .build();
         RawPutResponse response =
