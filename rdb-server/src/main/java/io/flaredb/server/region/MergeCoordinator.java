@@ -7,6 +7,7 @@ import io.flaredb.kv.command.RaftCommand.Merge.Step;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;
@@ -45,7 +46,7 @@ record MergeCoordinator(StorageEngine engine, PeerRegistry regions, ReplicaFlush
         }
         // A replica that is replaying its log could show the frozen state of an earlier attempt.
         proposer.awaitReplicas(
-                Futures.started(source::awaitCatchUp)
+                Futures.started(() -> source.group().readIndex(RaftGroup.Consistency.READ_INDEX))
                         .exceptionally(_ -> {
                             throw RegionErrors.serverIsBusy();
                         }),

@@ -40,6 +40,6 @@ class SplitAndMergeCycleTest extends SplitAndMergeFixture {
                 "%d cycles: heap grew by %d bytes; threads %d -> %d%n",
                 CYCLES, growth, threadsBefore, Thread.activeCount());
         assertThat(Thread.activeCount()).isLessThan(threadsBefore + 30);
-        assertThat(growth).isLessThan((4 << 20) + 1_024L * CYCLES);
+        assertThat(growth).isLessThan((1 << 20) + 1_024L * CYCLES);
     }
 }

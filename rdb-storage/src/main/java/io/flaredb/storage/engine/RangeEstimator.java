@@ -26,16 +26,21 @@ import org.rocksdb.Slice;
 public final class RangeEstimator {
     private static final List<ColumnFamily> FAMILIES = List.of(ColumnFamily.RAW, ColumnFamily.CAS);
     private static final int SAMPLES = 256;
+    private static final int SLICES = 8;
     private static final int MAX_BISECTIONS = 256;
 
     /**
      * The size of a range.
      *
-     * @param bytes the length of the keys and values if the range was read; otherwise their size in
-     *     RocksDB, but more than the scan limit
+     * @param bytes the length of the keys and values if the range was read; otherwise an
+     *     extrapolation that is at most their size in RocksDB, but more than the scan limit
      * @param isExact whether the entire range was read
      */
-    public record Estimate(long bytes, long keys, boolean isExact) {}
+    public record Estimate(long bytes, long keys, boolean isExact) {
+        private Estimate plus(Estimate other) {
+            return new Estimate(bytes + other.bytes, keys + other.keys, isExact && other.isExact);
+        }
+    }
 
     /** A key, and the bytes since the previous sample of its key space. */
     private record Sample(Bytes key, long bytes) {}
@@ -48,9 +53,31 @@ public final class RangeEstimator {
         this.reader = reader;
     }
 
-    /** Estimates a range's size. Reads about {@code scanLimitBytes} of each key space at most. */
+    /**
+     * Estimates a range's size. Reads about twice {@code scanLimitBytes} of each key space at most.
+     */
     public Estimate estimate(KeyRange range, long scanLimitBytes) {
-        return scan(range, scanLimitBytes, new ArrayList<>());
+        Estimate whole = scan(range, scanLimitBytes, new ArrayList<>());
+        if (whole.isExact) {
+            return whole;
+        }
+        Estimate sampled = sample(range, SLICES, scanLimitBytes / SLICES);
+        return new Estimate(Math.max(scanLimitBytes + 1, sampled.bytes), sampled.keys, false);
+    }
+
+    /** Extrapolates from the start of several slices, because the share of dead data varies. */
+    private Estimate sample(KeyRange range, int slices, long sliceLimitBytes) {
+        Bytes first = firstKey(range);
+        Bytes last = lastKey(range);
+        if (first == null || last == null) {
+            return new Estimate(0, 0, true);
+        }
+        if (slices == 1 || first.compareTo(last) >= 0) {
+            return scan(new KeyRange(first, last.next()), sliceLimitBytes, new ArrayList<>());
+        }
+        Bytes middle = bisect(first, last);
+        return sample(new KeyRange(first, middle), slices / 2, sliceLimitBytes)
+                .plus(sample(new KeyRange(middle, last.next()), slices / 2, sliceLimitBytes));
     }
 
     private Estimate scan(KeyRange range, long limitBytes, List<Sample> samples) {
@@ -58,7 +85,7 @@ public final class RangeEstimator {
                 rocks.use(store -> scanFamily(store, ColumnFamily.RAW, range, limitBytes, samples));
         Estimate cas =
                 rocks.use(store -> scanFamily(store, ColumnFamily.CAS, range, limitBytes, samples));
-        return new Estimate(raw.bytes + cas.bytes, raw.keys + cas.keys, raw.isExact && cas.isExact);
+        return raw.plus(cas);
     }
 
     private static Estimate scanFamily(
@@ -82,10 +109,13 @@ public final class RangeEstimator {
                                     family, new KeyRange(range.startInclusive(), key));
                     // Files are compressed, and memtables are not.
                     double scale =
-                            (double) files / (scanned == 0 ? bytes : scanned)
-                                    + (double) (total - files) / bytes;
+                            Math.max(
+                                    (double) files / (scanned == 0 ? bytes : scanned),
+                                    (double) (total - files) / bytes);
                     return new Estimate(
-                            Math.max(bytes, total), Math.max(keys, (long) (keys * scale)), false);
+                            Math.max(bytes, Math.min(total, (long) (bytes * scale))),
+                            Math.max(keys, (long) (keys * scale)),
+                            false);
                 }
                 bytes += key.size() + cursor.valueSize();
                 keys++;

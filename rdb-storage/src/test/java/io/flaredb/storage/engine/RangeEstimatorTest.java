@@ -77,4 +77,25 @@ final class RangeEstimatorTest extends EngineFixture {
                 .isEqualTo(new RangeEstimator.Estimate(6, 1, true));
         assertThat(engine.rangeEstimator().middle(KeyRange.ALL, 100)).isNull();
     }
+
+    @Test
+    void discountsTheDeadDataOfALargeRangeThatASnapshotRetains() {
+        load();
+        try (var _ = engine.pin()) {
+            engine.replicas().flush();
+            write(batch -> {
+                batch.deleteRange(KeyRange.ALL);
+                for (int i = KEYS / 4; i < KEYS; i++) {
+                    if (i % 3 != 0) {
+                        batch.compareAndDelete(key(i), 1);
+                    }
+                }
+            });
+            engine.replicas().flush();
+            RangeEstimator.Estimate estimate =
+                    engine.rangeEstimator().estimate(KeyRange.ALL, 1 << 18);
+            assertThat(estimate.bytes()).isBetween(800_000L, 1_300_000L);
+            assertThat(estimate.keys()).isBetween(1_600L, 2_400L);
+        }
+    }
 }

@@ -520,7 +520,7 @@ final class StoreRpcClient {
 
     private RetryableException onRegionNotFound(
             Route route, List<Region> current, RetryState state) {
-        String description = "has no replica of region " + region(route);
+        String description = "is not running a replica of region " + region(route);
         if (current.isEmpty()) {
             return onRegionMissing(route, description, state);
         }
