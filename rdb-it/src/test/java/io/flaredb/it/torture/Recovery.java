@@ -136,7 +136,7 @@ final class Recovery {
             lastObstacles.set(List.of(starting + " did not become ready"));
             return false;
         }
-        rangeChanger.setPaused(true);
+
         try {
             cluster.placement().removeSurplus(cluster.replicas());
             List<PdMember> members = cluster.pd().members();
@@ -144,6 +144,7 @@ final class Recovery {
                 lastObstacles.set(List.of("the PD is incomplete; its members are " + members));
                 return false;
             }
+            rangeChanger.setPaused(true);
             return ReplicaInspector.areConsistent(
                             cluster.operator(), cluster.replicas(), lastObstacles)
                     && replaceDepartedNodes(members);

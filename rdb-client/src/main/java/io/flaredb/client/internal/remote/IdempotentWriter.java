@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
@@ -165,7 +166,10 @@ final class IdempotentWriter {
             if (ticket != null) {
                 ticket.release();
             }
-            return cause;
+            // A hedged attempt prevented a new request ID, and was then rejected too.
+            return callerId == null && cause instanceof SessionExpiredException
+                    ? new UnavailableException(String.valueOf(cause.getMessage()), cause)
+                    : cause;
         }
 
         private RequestTicket ticket() {

@@ -11,6 +11,7 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.session.ClientSession;
 import io.flaredb.client.scripted.ReplicatedFixture;
@@ -273,5 +274,19 @@ class IdempotentWritesTest extends ReplicatedFixture {
                 .allMatch(id ->
                         id.getLowestInFlight() == 1 && id.getSequence() < ClientSession.WINDOW);
         assertThat(ids).filteredOn(id -> id.getClientId() != client).isNotEmpty();
+    }
+
+    @Test
+    void reportsNoEffectWhenSessionExpiresAndTheEarlierAttemptIsRejectedLater() {
+        CompletableFuture<Void> late = new CompletableFuture<>();
+        store.then(new Step.RejectAfter(late, notLeader(0)));
+        second.rejectFromNowOn(sessionExpired(0));
+        third.rejectFromNowOn(sessionExpired(0));
+        CompletableFuture<Void> write = db.raw().async().put(KEY, VALUE);
+        await().until(() -> second.calls() + third.calls() > 0);
+        store.rejectFromNowOn(notLeader(2));
+        late.complete(null);
+
+        assertThatThrownBy(write::join).hasCauseInstanceOf(UnavailableException.class);
     }
 }

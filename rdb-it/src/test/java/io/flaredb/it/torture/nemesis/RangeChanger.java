@@ -85,6 +85,15 @@ public final class RangeChanger {
             splits.incrementAndGet();
         } else {
             int left = random.nextInt(regions.size() - 1);
+            // Prefer neighbors on the same stores, because moving a replica first takes seconds.
+            for (int i = 0;
+                    i < 3
+                            && !regions.get(left)
+                                    .peerStoreIds()
+                                    .containsAll(regions.get(left + 1).peerStoreIds());
+                    i++) {
+                left = random.nextInt(regions.size() - 1);
+            }
             operator.cluster().mergeRegions(regions.get(left).id(), regions.get(left + 1).id());
             merges.incrementAndGet();
         }
