@@ -8,7 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.EngineFixture;
-import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -44,12 +44,18 @@ final class LifecycleTest extends EngineFixture {
     }
 
     @Test
-    void reportsDeletedDataDirectory() throws IOException {
+    void reportsDeletedDataDirectory() {
         Path directory = dir.resolve("doomed");
         try (StorageEngine doomed = StorageEngine.open(directory, SMALL)) {
-            try (Stream<Path> tree = Files.walk(directory)) {
-                tree.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
-            }
+            // RocksDB may create or delete a file during the walk.
+            await().ignoreException(UncheckedIOException.class)
+                    .until(() -> {
+                        try (Stream<Path> tree = Files.walk(directory)) {
+                            tree.sorted(Comparator.reverseOrder())
+                                    .forEach(file -> file.toFile().delete());
+                        }
+                        return !Files.exists(directory);
+                    });
             await().untilAsserted(() ->
                     assertThat(doomed.replicas().notWritableReason())
                             .isEqualTo("it has been deleted"));
