@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Closes the leader's port with a firewall, while the leader's own connections keep working. */
+@Tag("full")
 class ClosedPortIT {
     private static final int PORT = 2379;
     private static final Bytes KEY = Bytes.utf8("k");
@@ -36,7 +37,6 @@ class ClosedPortIT {
     }
 
     @Test
-    @Tag("full")
     void leaderWhosePortDropsOnlyNewConnectionsStepsDown() {
         runWithRule("tcp flags syn drop");
     }

@@ -31,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Sets the wall clocks of three nodes that use TLS, a one-day token and one-year certificates. */
+@Tag("full")
 class WrongClockIT {
     private static final int LOGICAL_BITS = 18;
     private static final Bytes KEY = Bytes.utf8("k");
@@ -95,7 +96,6 @@ class WrongClockIT {
     }
 
     @Test
-    @Tag("full")
     void nodeThatStartsFirstWithAWrongClockNeitherExpiresTokensNorAdvancesTimestamps() {
         cluster.nodes().forEach(Node::kill);
         clocks.getFirst().set(Duration.ofDays(2));
@@ -112,7 +112,6 @@ class WrongClockIT {
     }
 
     @Test
-    @Tag("full")
     void clusterRecoversAfterAllClocksWereBeyondTheCertificates() {
         clocks.forEach(clock -> clock.set(TWO_YEARS));
         await().atMost(FlareProcess.DEADLINE)

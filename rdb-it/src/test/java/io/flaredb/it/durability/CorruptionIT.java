@@ -33,6 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Tests that a server never returns wrong data from corrupt files. It must fail at startup or exit
  * when it reads the corruption, unless it does not need the corrupt bytes.
  */
+@Tag("full")
 class CorruptionIT {
     private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
     private static final int ATTEMPTS_PER_FILE_KIND = Integer.getInteger("flaredb.it.flips", 1);
@@ -51,7 +52,6 @@ class CorruptionIT {
 
     /** Uses a single server, so no replica can repair it. Each attempt starts from intact data. */
     @Test
-    @Tag("full")
     void neverReturnsCorruptData() throws IOException {
         log("seed=" + SEED);
         int found = 0;
