@@ -12,6 +12,7 @@ import io.flaredb.client.internal.cursor.CursorCodec;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -192,6 +193,34 @@ class WatchAcrossRangeChangeTest {
         Queue<WatchEvent> events = new ConcurrentLinkedQueue<>();
         try (var _ = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
             assertComplete(events);
+        }
+    }
+
+    @Test
+    void slowWatcherResyncsOnlyTheMergedRegionWhoseHistoryIsGone() {
+        db.cluster().splitRegion(M);
+        var merged = new CompletableFuture<Boolean>();
+        var resynced = new CompletableFuture<KeyRange>();
+        WatchListener listener =
+                event -> {
+                    merged.join();
+                    db.raw().put(A, A); // slow enough for the right half to reconnect first
+                    if (event instanceof WatchEvent.Resync resync) {
+                        resynced.complete(resync.range());
+                    }
+                };
+        try (var _ = db.watches().watch(KeyRange.ALL, listener)) {
+            for (int i = 0; i < 200; i++) {
+                put(A, 1);
+            }
+            for (int i = 0; i < 24; i++) {
+                put(A, 1 << 20);
+            }
+            mergeAt(0);
+            put(X, 1);
+            merged.complete(true);
+
+            assertThat(resynced).succeedsWithin(DEADLINE).isEqualTo(new KeyRange(Bytes.EMPTY, M));
         }
     }
 }

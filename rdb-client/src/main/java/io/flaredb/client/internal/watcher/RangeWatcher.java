@@ -316,7 +316,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
             Subrange neighbor = adjacent.getValue();
             RegionStream other = neighbor.serving;
             if (other == null
-                    || other.region().regionId() != stream.region().regionId()
+                    || !hasSameHistory(other.region(), stream.region())
                     || !progress().advanceAndUnite(start, response, neighbor.start)) {
                 return false;
             }
@@ -374,6 +374,13 @@ public final class RangeWatcher implements WatchConsumer.Source {
                             backoff.nextDelayNanos(),
                             () -> submit(() -> connect(reconnectDeadline())));
         }
+    }
+
+    /** A stream from before a merge may be at a position that the merged region cannot serve. */
+    private static boolean hasSameHistory(RegionRef first, RegionRef second) {
+        return first.regionId() == second.regionId()
+                && first.context().getRegionEpoch().getVersion()
+                        == second.context().getRegionEpoch().getVersion();
     }
 
     private Deadline reconnectDeadline() {
