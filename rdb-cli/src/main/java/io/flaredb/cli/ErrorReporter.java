@@ -124,7 +124,9 @@ final class ErrorReporter {
                         : unknownCommand(argument, group.getCommandSpec());
             }
         }
-        String message = message(failure);
+        String message =
+                message(failure)
+                        .replaceFirst("positional parameter at index \\S+ \\((.+?)\\)", "$1");
         if (message.startsWith("Expected ") && message.contains("but found '-")) {
             // Suggesting -- would not help: it also ends an option's parameters.
             message += "; " + (message.contains("-file'") ? FILE_HINT : ENCODING_HINT);

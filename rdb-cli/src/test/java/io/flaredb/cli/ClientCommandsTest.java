@@ -519,4 +519,10 @@ class ClientCommandsTest {
         assertThat(CliRun.flaredb(env, new byte[0], args))
                 .isEqualTo(new CliRun(exitCode, out, err));
     }
+
+    @Test
+    void invalidArgumentIsNamedByItsLabel() {
+        CliRun run = CliRun.flaredb(env, new byte[0], "config", "set", "region-max-size", "1KiB");
+        assertThat(run.err()).startsWith("flaredb: invalid value for SIZE: ").contains("1KiB");
+    }
 }

@@ -39,7 +39,12 @@ public final class TypedSnapshot<V> {
 
     /** See {@link TypedKv#scan()}. */
     public Iterable<TypedEntry<V>> scan() {
-        return scan("", "", ScanOptions.DEFAULT);
+        return scan(ScanOptions.DEFAULT);
+    }
+
+    /** See {@link TypedKv#scan(ScanOptions)}. */
+    public Iterable<TypedEntry<V>> scan(ScanOptions options) {
+        return scan("", "", options);
     }
 
     /** See {@link TypedKv#scan(String, String, ScanOptions)}. */
