@@ -10,6 +10,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.rpc.RegionService;
 import io.flaredb.storage.StorageOptions;
+import io.grpc.ServerInterceptors;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -32,6 +33,7 @@ public final class TestStores implements AutoCloseable {
 
     private final Path dir;
     private final SharedPdClient pd;
+    private final SnapshotGate snapshots = new SnapshotGate();
     private final TreeMap<Long, Running> running = new TreeMap<>();
 
     private record Running(StoreNode node, RpcServer server, EventLoops loops) {
@@ -78,7 +80,7 @@ public final class TestStores implements AutoCloseable {
                         loops);
         running.put(id, new Running(node, server, loops));
         node.join(pd, FakeClusterClient.of(node), server.address().toString());
-        server.add(node.replication());
+        server.add(() -> ServerInterceptors.intercept(node.replication(), snapshots));
         server.add(
                 new RegionService(
                         node.router(),
@@ -155,6 +157,10 @@ public final class TestStores implements AutoCloseable {
     /** Replaces the descriptor that the placement driver returns for every key. */
     public void reportToPd(Region region) {
         pd.overwrite(region);
+    }
+
+    public SnapshotGate snapshots() {
+        return snapshots;
     }
 
     SharedPdClient pd() {

@@ -2,16 +2,14 @@ package io.flaredb.server.region;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.bytes.Bytes;
 import java.lang.management.ManagementFactory;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Isolated;
 
-/**
- * Checks that removed regions leave almost nothing behind. {@code -Dflaredb.cycles} sets the
- * length.
- */
+/** Bounds the cost of idle and of removed regions. {@code -Dflaredb.cycles} sets the length. */
 @Tag("full")
 @Isolated("measures the JVM's heap and threads")
 @Timeout(7_200)
@@ -25,6 +23,10 @@ class SplitAndMergeCycleTest extends SplitAndMergeFixture {
             merge(child);
         }
         assertConverges(LEFT);
+        return liveHeap();
+    }
+
+    private static long liveHeap() {
         System.gc();
         return ManagementFactory.getMemoryMXBean().getHeapMemoryUsage().getUsed();
     }
@@ -41,5 +43,20 @@ class SplitAndMergeCycleTest extends SplitAndMergeFixture {
                 CYCLES, growth, threadsBefore, Thread.activeCount());
         assertThat(Thread.activeCount()).isLessThan(threadsBefore + 30);
         assertThat(growth).isLessThan((1 << 20) + 1_024L * CYCLES);
+    }
+
+    @Test
+    void idleReplicaCostsOneThreadAndLittleHeap() {
+        int replicas = 256;
+        startCluster(1);
+        long heapBefore = heapAfter(10);
+        int threadsBefore = Thread.activeCount();
+
+        for (int i = replicas; i > 0; i--) {
+            split(LEFT, Bytes.utf8("%03d".formatted(i)));
+        }
+
+        assertThat(Thread.activeCount() - threadsBefore).isLessThan(replicas + 64);
+        assertThat((liveHeap() - heapBefore) / replicas).isLessThan(128 << 10);
     }
 }

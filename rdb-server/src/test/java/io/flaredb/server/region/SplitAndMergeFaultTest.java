@@ -26,7 +26,6 @@ import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
@@ -95,15 +94,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     void storeCatchesUpOnSeveralSkippedSplits() {
         stop(3);
         long child = split();
-        long grandchild =
-                onLeader(
-                                child,
-                                leader ->
-                                        nodeOf(leader)
-                                                .rangeChanges()
-                                                .split(leader, Bytes.utf8("t"), false))
-                        .getRight()
-                        .getId();
+        long grandchild = split(child, Bytes.utf8("t"));
         compactLogs();
         start(3);
         assertConverges(LEFT, child, grandchild);
@@ -272,6 +263,76 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     }
 
     @Test
+    void mergeCommitsAfterItsFrozenSourceHasChangedLeader() {
+        long child = split();
+        MergeSource attempt = freeze(child);
+
+        leader(child).group().transferLeadership().join();
+        commit(attempt);
+
+        assertConverges(LEFT);
+    }
+
+    @Test
+    void mergeAbortsAfterBothRegionsHaveChangedLeader() {
+        long child = split();
+        MergeSource attempt = freeze(child);
+        RegionPeer coordinator = leader(LEFT);
+
+        leader(child).group().transferLeadership().join();
+        coordinator.group().transferLeadership().join();
+
+        assertThatThrownBy(() -> coordinator.propose(new Merge(Step.COMMIT, attempt)).join())
+                .hasCauseInstanceOf(RegionException.class);
+        coordinator.endChange();
+        put(child, "y");
+        assertConverges(LEFT, child);
+    }
+
+    /** Starts to add a replica on store 4, and holds its snapshot. */
+    private CompletableFuture<Region> beginAddingReplica() {
+        compactLogs();
+        start(4);
+        lead(LEFT, 1);
+        RegionPeer leader = leader(LEFT);
+        ConfChangeCoordinator changes = nodeOf(leader).confChanges();
+        stores.snapshots().hold();
+        var added =
+                CompletableFuture.supplyAsync(
+                        () -> changes.addPeer(leader, 4), Thread::startVirtualThread);
+        stores.snapshots().awaitHeld(1);
+        return added;
+    }
+
+    @Test
+    void splitWaitsForAJoiningReplica() {
+        var added = beginAddingReplica();
+        RegionPeer leader = leader(LEFT);
+
+        assertThatThrownBy(() -> nodeOf(leader).rangeChanges().split(leader, SPLIT_KEY, false))
+                .isInstanceOf(RegionException.class);
+        stores.snapshots().release();
+        added.join();
+
+        assertConverges(LEFT, split());
+    }
+
+    @Test
+    void abandonedJoiningReplicaDoesNotBlockTheChild() {
+        var _ = beginAddingReplica();
+        stop(1);
+        long child = split();
+        stores.snapshots().release();
+        start(1);
+
+        for (long region : List.of(child, LEFT)) {
+            onLeader(region, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+        }
+
+        assertConverges(LEFT, child);
+    }
+
+    @Test
     void splitRacesWithAddingAndRemovingAReplica() {
         start(4);
         var move =
@@ -307,17 +368,12 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         return plan;
     }
 
-    /** Loses stores 1 and 2, and repeats the plans as PD does. */
-    private void recoverOnThirdStore(RegionRecovery.Builder... builders) {
-        stop(1);
-        stop(2);
-        start(3);
+    /** Repeats the plans on store 3 as PD does, and then restarts that store. */
+    private void executeAndRestart(List<RegionRecovery> plans) {
         StoreNode node = stores.node(3);
         var recoverer =
                 new RegionRecoverer(
                         node.engine(), node.router().registry(), ServerEnvironment.DEFAULT.clock());
-        List<RegionRecovery> plans =
-                Stream.of(builders).map(RegionRecovery.Builder::build).toList();
         eventually(() -> {
             recoverer.start(plans);
             return plans.stream()
@@ -328,6 +384,19 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         });
         stop(3);
         start(3);
+    }
+
+    /** Loses stores 1 and 2. A restart interrupts the recovery after each region. */
+    private void recoverOnThirdStore(RegionRecovery.Builder... builders) {
+        stop(1);
+        stop(2);
+        start(3);
+        List<RegionRecovery> plans =
+                Stream.of(builders).map(RegionRecovery.Builder::build).toList();
+        for (int first = plans.size() - 1; first >= 0; first--) { // a plan may depend on later ones
+            executeAndRestart(plans.subList(first, plans.size()));
+        }
+
         assertConverges(plans.stream().map(plan -> plan.getRegion().getId()).toArray(Long[]::new));
         for (RegionRecovery plan : plans) {
             RegionPeer leader = leader(plan.getRegion().getId());
@@ -366,42 +435,38 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
 
     @Test
     void regionSplitsWhileItsSnapshotAndThatOfItsChildAreInFlight() {
-        stop(3);
-        Random random = new Random(1);
-        for (int i = 0; i < 32; i++) {
-            byte[] value = new byte[1 << 20];
-            random.nextBytes(value);
-            var put =
-                    new RaftCommand.Write(
-                            new Command.RawPut(
-                                    Bytes.utf8((char) ('a' + i % 26) + "-" + i),
-                                    Bytes.wrap(value)));
-            onLeader(LEFT, leader -> leader.propose(put).join());
-        }
         long child = split();
+        assertConverges(LEFT, child);
+        stop(3);
         compactLogs();
+        compactLogs(child, "x");
+        stores.snapshots().hold();
         start(3);
-        eventually(() -> replica(3, LEFT).orElseThrow().state().leader() != null);
-        long second =
-                onLeader(
-                                LEFT,
-                                leader ->
-                                        nodeOf(leader)
-                                                .rangeChanges()
-                                                .split(leader, Bytes.utf8("f"), false))
-                        .getRight()
-                        .getId();
-        eventually(() -> replica(3, child).isPresent());
-        long third =
-                onLeader(
-                                child,
-                                leader ->
-                                        nodeOf(leader)
-                                                .rangeChanges()
-                                                .split(leader, Bytes.utf8("t"), false))
-                        .getRight()
-                        .getId();
+        stores.snapshots().awaitHeld(2);
+
+        long second = split(LEFT, Bytes.utf8("f"));
+        long third = split(child, Bytes.utf8("t"));
+        put(second, "g");
+        put(third, "y");
+        stores.snapshots().release();
+
         assertConverges(LEFT, child, second, third);
+    }
+
+    @Test
+    void snapshotFromBeforeASplitDoesNotOverwriteTheChild() {
+        stop(3);
+        compactLogs();
+        stores.snapshots().hold();
+        start(3);
+        stores.snapshots().awaitHeld(1);
+
+        long child = split();
+        put(child, "y");
+        stores.snapshots().release();
+
+        assertConverges(LEFT, child);
+        assertThat(has(3, "y")).isTrue();
     }
 
     @Test

@@ -116,9 +116,11 @@ abstract class SplitAndMergeFixture {
 
     /** Returns the ID of the child. */
     long split() {
-        return onLeader(
-                        LEFT,
-                        leader -> nodeOf(leader).rangeChanges().split(leader, SPLIT_KEY, false))
+        return split(LEFT, SPLIT_KEY);
+    }
+
+    long split(long region, Bytes key) {
+        return onLeader(region, leader -> nodeOf(leader).rangeChanges().split(leader, key, false))
                 .getRight()
                 .getId();
     }
@@ -129,17 +131,21 @@ abstract class SplitAndMergeFixture {
 
     /** Makes a stopped replica of the left region need a snapshot. */
     void compactLogs() {
-        long index = nodeOf(leader(LEFT)).engine().appliedIndex(new RegionId(LEFT));
+        compactLogs(LEFT, "k");
+    }
+
+    void compactLogs(long region, String key) {
+        long index = nodeOf(leader(region)).engine().appliedIndex(new RegionId(region));
         for (long store : up) {
             eventually(() -> {
-                put(LEFT, "k");
-                replica(store, LEFT)
+                put(region, key);
+                replica(store, region)
                         .orElseThrow()
                         .group()
                         .snapshot()
                         .exceptionally(_ -> null)
                         .join();
-                return stores.node(store).engine().replicas().log(new RegionId(LEFT)).firstIndex()
+                return stores.node(store).engine().replicas().log(new RegionId(region)).firstIndex()
                         > index + 1;
             });
         }
