@@ -475,6 +475,7 @@ class ForwardingTest {
                     KvMethod.COMPARE_AND_SWAP,
                     create,
                     () -> CallerIdentity.ANONYMOUS,
+                    null,
                     new Responder<>() {
                         @Override
                         public void respond(CompareAndSwapResponse response) {

@@ -283,6 +283,7 @@ class ArchitectureTest {
                                 .distinct())
                 .containsExactlyInAnyOrder(
                         "store.ClusterClient",
+                        "store.ClusterClient$LocalAttempt",
                         "store.ClusterClient$LocalRegions",
                         "store.ClusterClient$PageLimit",
                         "pd.PdChannel",

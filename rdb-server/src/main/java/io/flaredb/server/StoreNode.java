@@ -514,12 +514,8 @@ public final class StoreNode implements AutoCloseable {
         return new ClusterClient.LocalRegions() {
             @Override
             public @Nullable Region findLed(Bytes key) {
-                for (RegionPeer region : regions()) {
-                    if (region.range().contains(key) && region.isLeader()) {
-                        return region.descriptor();
-                    }
-                }
-                return null;
+                RegionPeer region = router.findLed(key);
+                return region == null ? null : region.descriptor();
             }
 
             @Override

@@ -96,4 +96,15 @@ public class FakeClusterClient implements ClusterClient {
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
         return sendByKey(method, request, deadline);
     }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendLocalFirst(
+            LocalAttempt<R> attempt,
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        return send(method, request, user, limit, deadline);
+    }
 }

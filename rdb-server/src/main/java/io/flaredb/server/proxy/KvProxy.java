@@ -28,6 +28,7 @@ import io.flaredb.server.request.Responder;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchLimits;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
@@ -97,7 +98,11 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     @Override
     public <Q, R> void forward(
-            KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
+            KvMethod<Q, R> method,
+            Q request,
+            RequestContext context,
+            ClusterClient.@Nullable LocalAttempt<R> local,
+            Responder<R> responder) {
         long clusterId = ownClusterId.getAsLong();
         long expectedCluster = method.context(request).getClusterId();
         if (expectedCluster != 0 && expectedCluster != clusterId) {
@@ -127,16 +132,20 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         Deadline deadline =
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
         PageAllowance page = new PageAllowance(budget.shared(), deadline, maxResponseBytes);
-        cluster.send(method, request, userOf(context.caller()), page, deadline)
-                .whenComplete((response, error) -> {
-                    page.release();
-                    reserved.release(sizeBytes);
-                    if (error == null) {
-                        respond(method, response, context, responder);
-                    } else {
-                        responder.fail(classify(method, Futures.unwrap(error)));
-                    }
-                });
+        RegionContext user = userOf(context.caller());
+        CompletableFuture<R> outcome =
+                local == null || deadline.isExpired()
+                        ? cluster.send(method, request, user, page, deadline)
+                        : cluster.sendLocalFirst(local, method, request, user, page, deadline);
+        outcome.whenComplete((response, error) -> {
+            page.release();
+            reserved.release(sizeBytes);
+            if (error == null) {
+                respond(method, response, context, responder);
+            } else {
+                responder.fail(classify(method, Futures.unwrap(error)));
+            }
+        });
     }
 
     /**

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import com.google.common.base.Suppliers;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
@@ -26,14 +27,18 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.raftlog.HardState;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -68,6 +73,11 @@ public final class PeerRegistry {
     // Guarded by this.
     private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
     private volatile Runnable changeListener = () -> {};
+
+    /** The regions that this store leads, by start key. Rebuilt on the first use after a change. */
+    private volatile Supplier<NavigableMap<Bytes, RegionPeer>> leaders =
+            Collections::emptyNavigableMap;
+
     private boolean running; // guarded by this
 
     /**
@@ -618,7 +628,25 @@ public final class PeerRegistry {
         changeListener = listener;
     }
 
+    /** Returns the region that contains a key, or null if this store does not lead it. */
+    public @Nullable RegionPeer findLed(Bytes key) {
+        Map.Entry<Bytes, RegionPeer> floor = leaders.get().floorEntry(key);
+        RegionPeer peer = floor == null ? null : floor.getValue();
+        return peer != null && peer.range().contains(key) && peer.isLeader() ? peer : null;
+    }
+
+    private NavigableMap<Bytes, RegionPeer> indexLeaders() {
+        NavigableMap<Bytes, RegionPeer> index = new TreeMap<>();
+        for (RegionPeer peer : peers.values()) {
+            if (peer.isLeader() && !peer.mergePhase().isFrozen()) {
+                index.put(peer.range().startInclusive(), peer);
+            }
+        }
+        return index;
+    }
+
     private void onChanged(RegionPeer peer) {
+        leaders = Suppliers.memoize(this::indexLeaders);
         var _ = peer.tenure(); // ends the previous one
         onChange.accept(peer);
         changeListener.run();

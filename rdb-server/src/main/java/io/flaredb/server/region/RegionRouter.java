@@ -51,6 +51,12 @@ public final class RegionRouter {
         return registry == null ? null : registry.find(new RegionId(regionId));
     }
 
+    /** Returns the region that contains a key, or null if this store does not lead it. */
+    public @Nullable RegionPeer findLed(Bytes key) {
+        PeerRegistry registry = peers.get();
+        return registry == null ? null : registry.findLed(key);
+    }
+
     /**
      * Returns this store's peer of a region if it is the leader and has the requested epoch.
      *

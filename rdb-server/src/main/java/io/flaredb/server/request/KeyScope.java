@@ -39,6 +39,17 @@ sealed interface KeyScope {
         };
     }
 
+    /** Returns whether a region with this range can serve the whole operation. */
+    default boolean isWithin(KeyRange region) {
+        return switch (this) {
+            case Keys(var keys) -> keys.stream().allMatch(region::contains);
+            case WholeRange(var range) -> range.intersect(region).equals(range);
+            case ScanRange(var range, _) -> range.intersect(region).equals(range);
+            case Routing(var bounds) -> bounds.isWithin(region);
+            case Anchored(var anchor, _) -> region.contains(anchor);
+        };
+    }
+
     /**
      * Checks that the region can serve the operation.
      *

@@ -1,8 +1,12 @@
 package io.flaredb.server.request;
 
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -18,6 +22,8 @@ import io.flaredb.server.snapshot.SnapshotParticipant;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -35,10 +41,22 @@ import org.slf4j.LoggerFactory;
  *   <li>Completion: error classification and metrics.
  * </ol>
  *
- * <p>A request that names no region goes to the {@link RequestForwarder} after the second step.
- * Thread-safe.
+ * <p>A request that names no region goes to the {@link RequestForwarder} after the second step. If
+ * this store leads the region of its keys, it continues with the third step, and is sent over the
+ * network only if that fails. Thread-safe.
  */
 public final class KvHandler {
+    /** The forwarder executes these in several steps, even within one region. */
+    private static final Set<KvMethod<?, ?>> MULTI_STEP =
+            Set.of(
+                    KvMethod.RAW_COUNT,
+                    KvMethod.CAS_COUNT,
+                    KvMethod.LEASE_GRANT,
+                    KvMethod.LEASE_REVOKE,
+                    KvMethod.LEASE_RELEASE,
+                    KvMethod.LEASE_KEYS,
+                    KvMethod.RESOLVE_WRITE);
+
     private final KvOperations operations;
     private final ReadHandler reads;
     private final ReadHandler quorumReads;
@@ -138,23 +156,7 @@ public final class KvHandler {
     public <Q, R> void execute(
             KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
         RegionContext target = method.context(request);
-        boolean namesRegion = target.getRegionId() != 0;
-        RequestMetrics metrics = namesRegion ? localMetrics : forwardingMetrics;
-        RegionPeer region = namesRegion ? router.find(target.getRegionId()) : null;
-        var inFlight =
-                new InFlightRequest<>(
-                        method,
-                        context,
-                        responder,
-                        metrics,
-                        metrics.startNanos(),
-                        slowLog,
-                        slowLog.start(context.caller()),
-                        target.getRegionId(),
-                        region == null
-                                ? TrafficMeter.NOT_COUNTED
-                                : traffic.start(method, region.requestCounts()),
-                        UnaryOperator.identity());
+        InFlightRequest<R> inFlight = track(method, target.getRegionId(), context, responder);
         KvOperation<R> operation;
         try {
             if (!target.getOnBehalfOf().isEmpty()) {
@@ -170,13 +172,38 @@ public final class KvHandler {
             inFlight.fail(e);
             return;
         }
-        if (!namesRegion) {
-            forward(method, request, inFlight);
-            return;
+        if (target.getRegionId() == 0) {
+            forward(method, request, operation, inFlight);
+        } else {
+            executeInRegion(target, operation, inFlight);
         }
-        inFlight = inFlight.routedBy(router, operation.scope().firstKey());
+    }
+
+    private <R> InFlightRequest<R> track(
+            KvMethod<?, R> method, long regionId, RequestContext context, Responder<R> responder) {
+        RequestMetrics metrics = regionId == 0 ? forwardingMetrics : localMetrics;
+        RegionPeer region = regionId == 0 ? null : router.find(regionId);
+        return new InFlightRequest<>(
+                method,
+                context,
+                responder,
+                metrics,
+                metrics.startNanos(),
+                slowLog,
+                slowLog.start(context.caller()),
+                regionId,
+                region == null
+                        ? TrafficMeter.NOT_COUNTED
+                        : traffic.start(method, region.requestCounts()),
+                UnaryOperator.identity());
+    }
+
+    private <R> void executeInRegion(
+            RegionContext target, KvOperation<R> operation, InFlightRequest<R> request) {
+        InFlightRequest<R> inFlight = request.routedBy(router, operation.scope().firstKey());
         switch (operation) {
-            case KvOperation.Read<R> read -> readsFor(method).read(target, read, inFlight);
+            case KvOperation.Read<R> read ->
+                    readsFor(inFlight.method()).read(target, read, inFlight);
             case KvOperation.Reserve<R> reserve ->
                     reservations.reserve(
                             target, reserve, owners.of(inFlight.context().caller()), inFlight);
@@ -232,7 +259,11 @@ public final class KvHandler {
         return method == KvMethod.LEASE_GET || method == KvMethod.TXN_STATUS ? quorumReads : reads;
     }
 
-    private <Q, R> void forward(KvMethod<Q, R> method, Q request, InFlightRequest<R> inFlight) {
+    private <Q, R> void forward(
+            KvMethod<Q, R> method,
+            Q request,
+            KvOperation<R> operation,
+            InFlightRequest<R> inFlight) {
         RequestForwarder current = forwarder;
         if (current == null) {
             inFlight.fail(
@@ -246,6 +277,7 @@ public final class KvHandler {
                 method,
                 request,
                 inFlight.context(),
+                localAttempt(method.context(request), operation, inFlight),
                 new Responder<>() {
                     @Override
                     public void respond(R response) {
@@ -257,5 +289,63 @@ public final class KvHandler {
                         inFlight.fail(failure);
                     }
                 });
+    }
+
+    /** Returns null unless this store leads a region that can serve the whole operation. */
+    private <R> ClusterClient.@Nullable LocalAttempt<R> localAttempt(
+            RegionContext unrouted, KvOperation<R> operation, InFlightRequest<R> request) {
+        RegionPeer region = router.findLed(operation.scope().firstKey());
+        if (region == null
+                || operation instanceof KvOperation.Delegated<R>
+                || MULTI_STEP.contains(request.method())) {
+            return null;
+        }
+        // The epoch is read first, so a split after the range check makes the attempt fail.
+        RegionEpoch epoch = region.descriptor().getEpoch();
+        if (!operation.scope().isWithin(region.range())) {
+            return null;
+        }
+        RegionContext target =
+                unrouted.toBuilder().setRegionId(region.id().value()).setRegionEpoch(epoch).build();
+        return new ClusterClient.LocalAttempt<>() {
+            @Override
+            public long regionId() {
+                return target.getRegionId();
+            }
+
+            @Override
+            public CompletableFuture<R> start(@Nullable RequestId assignedId) {
+                var responder = new LocalResponder<R>(new CompletableFuture<>());
+                executeInRegion(
+                        target,
+                        assignedId == null ? operation : operation.withId(assignedId),
+                        track(request.method(), regionId(), request.context(), responder));
+                return responder.outcome();
+            }
+        };
+    }
+
+    /** Reports an outcome as {@link ClusterClient.LocalAttempt#start} specifies. */
+    private record LocalResponder<R>(CompletableFuture<R> outcome) implements Responder<R> {
+        @Override
+        public void respond(R response) {
+            outcome.complete(response);
+        }
+
+        @Override
+        public void fail(RequestFailure failure) {
+            outcome.completeExceptionally(
+                    switch (failure.code()) {
+                        case INVALID_ARGUMENT,
+                                UNAUTHENTICATED,
+                                PERMISSION_DENIED,
+                                FAILED_PRECONDITION,
+                                DATA_LOSS ->
+                                Objects.requireNonNull(failure.cause());
+                        default ->
+                                new OutcomeUnknownException(
+                                        failure.message(), failure.cause(), null);
+                    });
+        }
     }
 }

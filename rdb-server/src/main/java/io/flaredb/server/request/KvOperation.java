@@ -28,6 +28,22 @@ sealed interface KvOperation<R> {
 
     KeyScope scope();
 
+    /** Returns a write with another request ID. */
+    default KvOperation<R> withId(RequestId id) {
+        return switch (this) {
+            case Write<R> write ->
+                    new Write<>(
+                            permission(),
+                            scope(),
+                            write.command(),
+                            id,
+                            write.updateId(),
+                            write.response());
+            case Transact<R> transact -> new Transact<>(transact.scope(), id, transact.run());
+            default -> throw new IllegalStateException("only a write has a request ID");
+        };
+    }
+
     /**
      * Reads from the storage engine.
      *

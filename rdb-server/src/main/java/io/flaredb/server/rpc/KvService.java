@@ -53,7 +53,9 @@ public final class KvService implements BindableService {
                 ServerCalls.asyncUnaryCall((request, observer) -> {
                     var call =
                             new UnaryResponder<>(
-                                    (ServerCallStreamObserver<R>) observer, responseBudget);
+                                    (ServerCallStreamObserver<R>) observer,
+                                    loops.current(),
+                                    responseBudget);
                     handler.execute(method, request, call, call);
                 }));
     }

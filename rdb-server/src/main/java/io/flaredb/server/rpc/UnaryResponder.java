@@ -9,6 +9,8 @@ import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.stub.ServerCallStreamObserver;
 import java.time.Duration;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -22,14 +24,20 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     private final ServerCallStreamObserver<R> call;
     private final ResponseMemoryBudget budget;
+    private final Executor loop;
+    private final Thread loopThread = Thread.currentThread();
     private final CallerIdentity caller = CallerIdentity.current();
     private final @Nullable Deadline deadline = Context.current().getDeadline();
 
     /** The size of the unsent response, or {@link #CLOSED} once the call has ended. */
     private final AtomicLong unsentBytes = new AtomicLong();
 
-    /** Must be called while gRPC is starting the call, because it installs the call's handlers. */
-    UnaryResponder(ServerCallStreamObserver<R> call, ResponseMemoryBudget budget) {
+    /**
+     * Must be called on the call's event loop while gRPC is starting the call, because it installs
+     * the call's handlers.
+     */
+    UnaryResponder(ServerCallStreamObserver<R> call, Executor loop, ResponseMemoryBudget budget) {
+        this.loop = loop;
         this.call = call;
         this.budget = budget;
         call.setOnCloseHandler(this::onClosed);
@@ -61,6 +69,29 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
     @Override
     public boolean hasResponseCapacity() {
         return budget.hasCapacity();
+    }
+
+    /** The event loop first reads all ready connections, so their writes share a log entry. */
+    @Override
+    public Executor writeExecutor() {
+        return loop;
+    }
+
+    @Override
+    public Executor memoryReadExecutor() {
+        return this::runOnLoop;
+    }
+
+    private void runOnLoop(Runnable task) {
+        if (Thread.currentThread() == loopThread) {
+            task.run();
+            return;
+        }
+        try {
+            loop.execute(task);
+        } catch (RejectedExecutionException e) {
+            // The server has stopped and closed the connection.
+        }
     }
 
     @Override

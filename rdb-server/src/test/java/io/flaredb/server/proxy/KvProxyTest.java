@@ -106,6 +106,7 @@ class KvProxyTest {
                         .setValue(ByteString.copyFrom(new byte[valueBytes]))
                         .build(),
                 put,
+                null,
                 put);
         return put;
     }

@@ -8,6 +8,8 @@ import com.google.common.cache.LoadingCache;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.session.RegionSessions;
+import io.flaredb.client.internal.session.RequestTicket;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
@@ -50,6 +52,12 @@ public final class BackendClusterClient implements ClusterClient {
      */
     private final LoadingCache<String, KvSender> writers;
 
+    /** The same for the writes that start within the process. */
+    private final LoadingCache<String, RegionSessions> localSessions =
+            CacheBuilder.newBuilder()
+                    .maximumSize(MAX_WRITERS)
+                    .build(CacheLoader.from(() -> new RegionSessions(System::currentTimeMillis)));
+
     /** Creates a client. Closing it closes the backend and the timer. */
     public BackendClusterClient(Backend backend, LocalRegions local, Timer timer) {
         this.backend = backend;
@@ -85,6 +93,29 @@ public final class BackendClusterClient implements ClusterClient {
             }
             return new ForwardedRequest(sender, deadline, limit).start(method, request);
         });
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendLocalFirst(
+            LocalAttempt<R> attempt,
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        boolean needsId =
+                method.kind() == KvMethod.Kind.WRITE
+                        && RequestFields.requestId(request).equals(RequestId.getDefaultInstance());
+        RequestTicket ticket =
+                needsId
+                        ? localSessions.getUnchecked(user.getOnBehalfOf()).next(attempt.regionId())
+                        : null;
+        return new LocalFirstRequest<>(
+                        method,
+                        request,
+                        ticket,
+                        retry -> send(method, retry, user, limit, deadline))
+                .start(attempt, timer, deadline);
     }
 
     @Override

@@ -19,6 +19,7 @@ import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.grpc.ChannelCredentials;
 import java.util.Collection;
@@ -74,6 +75,18 @@ public interface ClusterClient extends AutoCloseable {
             PageLimit limit,
             Deadline deadline);
 
+    /**
+     * Like {@link #send}, but makes the first attempt within the process. Only a request that is
+     * rejected, is slow or has an unknown outcome is sent over the network.
+     */
+    <Q, R> CompletableFuture<R> sendLocalFirst(
+            LocalAttempt<R> attempt,
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline);
+
     /** Sends a request as the store, to the region that contains its {@code key} field. */
     <Q, R> CompletableFuture<R> sendByKey(KvMethod<Q, R> method, Q request, Deadline deadline);
 
@@ -106,6 +119,21 @@ public interface ClusterClient extends AutoCloseable {
     /** Fails the requests and watches in flight. Idempotent. */
     @Override
     void close();
+
+    /** A validated and authorized request whose keys are all in one region that the store leads. */
+    interface LocalAttempt<R> {
+        long regionId();
+
+        /**
+         * Starts the request. Never blocks.
+         *
+         * @param assignedId the request ID for a write that has none; otherwise null
+         * @return a response, which may have a region error. {@link
+         *     io.flaredb.client.OutcomeUnknownException} causes a retry, and any other failure is
+         *     final.
+         */
+        CompletableFuture<R> start(@Nullable RequestId assignedId);
+    }
 
     /** Decides when a read of several regions ends its page. */
     interface PageLimit {
