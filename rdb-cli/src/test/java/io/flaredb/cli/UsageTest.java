@@ -154,7 +154,9 @@ bench run --warm-up 5s --warm-up-limit 4s | --warm-up-limit is 4000 ms; it must 
 bench run --value-size 0               | '--value-size': '0' is not an integer between 1 and 4194304
 bench run --keys 100000001             | '--keys': '100000001' is not an integer between 1 and 100000000
 bench run --contended-keys 0           | '--contended-keys': '0' is not an integer between 1 and 999999
-bench run --clients 65                 | '--clients': '65' is not an integer between 1 and 64
+bench run --clients 10001              | '--clients': '10001' is not an integer between 1 and 10000
+bench run --clients 8 --in-flight 8,4  | --in-flight is 4 but --clients is 8
+bench run --clients 300 --keys 299     | --in-flight is 300 but --keys is 299
 bench run --rate 0                     | '--rate': '0' is not an integer between 1 and 10000000
 bench run --runs 101                   | '--runs': '101' is not an integer between 1 and 100
 bench run --json /no/such/file         | --json: cannot write /no/such/file: no such directory: /no/such

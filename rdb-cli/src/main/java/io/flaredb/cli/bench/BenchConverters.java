@@ -22,7 +22,7 @@ final class BenchConverters {
 
     static final class Clients extends Converters.Count {
         Clients() {
-            super(64);
+            super(10_000);
         }
     }
 

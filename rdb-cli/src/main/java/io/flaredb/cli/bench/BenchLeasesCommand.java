@@ -1,8 +1,8 @@
 package io.flaredb.cli.bench;
 
+import io.flaredb.bench.CpuTime;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.Converters;
-import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Implements {@code flaredb bench leases}, which measures the cost of keeping leases alive. */
@@ -55,61 +56,44 @@ final class BenchLeasesCommand extends ClientCommand {
             description = "Time between the last grant and the measurement. Default: 30s.")
     private Duration warmUp = Duration.ZERO;
 
-    @Option(
-            names = "--server-pid",
-            paramLabel = "PID",
-            split = ",",
-            description = "Also measure these server processes, which must run on this machine.")
-    private List<Long> serverPids = new ArrayList<>();
+    @Mixin private ServerPidOption serverPids;
 
     /** CPU use is in percent of one core. The servers' figure is absent without their PIDs. */
     record ResultJson(
-            int leases, long lost, double clientCpuPercent, @Nullable Double serverCpuPercent) {}
+            int leases,
+            long lost,
+            @Nullable Double clientCpuPercent,
+            @Nullable Double serverCpuPercent) {}
 
     @Override
     protected ExitCode run(FlareDb db, Output output) {
-        List<Long> ownPid = List.of(ProcessHandle.current().pid());
-        cpuNanos(serverPids); // rejects an unknown PID before the first grant
+        List<ProcessHandle> processes = serverPids.processes();
         List<Lease> leases = Collections.synchronizedList(new ArrayList<>());
         BenchRequests.runAll(count, _ -> db.leases().async().grant(ttl).thenAccept(leases::add));
         BenchRequests.sleep(warmUp);
         long start = System.nanoTime();
-        long clientBefore = cpuNanos(ownPid);
-        long serversBefore = cpuNanos(serverPids);
+        CpuTime before = CpuTime.read(processes);
         BenchRequests.sleep(Duration.ofSeconds(seconds));
         double onePercent = (System.nanoTime() - start) / 100.0;
-        double client = (cpuNanos(ownPid) - clientBefore) / onePercent;
-        double servers = (cpuNanos(serverPids) - serversBefore) / onePercent;
+        CpuTime cpu = CpuTime.read(processes).since(before);
+        Double client = cpu.client() == null ? null : cpu.client().toNanos() / onePercent;
+        Double servers = cpu.servers() == null ? null : cpu.servers().toNanos() / onePercent;
         long lost = leases.stream().filter(lease -> !lease.isValid()).count();
         if (output.isJson()) {
-            output.json(new ResultJson(count, lost, client, serverPids.isEmpty() ? null : servers));
+            output.json(new ResultJson(count, lost, client, servers));
         } else {
             output.line(count + " leases, " + lost + " lost");
             output.line(cpuLine("client", client));
-            if (!serverPids.isEmpty()) {
+            if (!processes.isEmpty()) {
                 output.line(cpuLine("servers", servers));
             }
         }
         return lost == 0 ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private static String cpuLine(String subject, double percent) {
-        return String.format(Locale.ROOT, "%s: %.1f%% of a CPU core", subject, percent);
-    }
-
-    private static long cpuNanos(List<Long> pids) {
-        long sum = 0;
-        for (long pid : pids) {
-            sum +=
-                    ProcessHandle.of(pid)
-                            .flatMap(process -> process.info().totalCpuDuration())
-                            .orElseThrow(() ->
-                                    new CommandException(
-                                            ExitCode.FAILED,
-                                            "cannot read the CPU time of process %d; it must run on this machine"
-                                                    .formatted(pid)))
-                            .toNanos();
-        }
-        return sum;
+    private static String cpuLine(String subject, @Nullable Double percent) {
+        return percent == null
+                ? subject + ": CPU time unknown"
+                : String.format(Locale.ROOT, "%s: %.1f%% of a CPU core", subject, percent);
     }
 }

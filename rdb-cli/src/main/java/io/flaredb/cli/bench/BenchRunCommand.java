@@ -13,7 +13,6 @@ import io.flaredb.bench.report.JsonReport;
 import io.flaredb.bench.report.Machine;
 import io.flaredb.bench.report.PlotReport;
 import io.flaredb.bench.report.Report;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.InterruptOnShutdown;
 import io.flaredb.cli.output.CliEnvironment;
@@ -25,6 +24,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
@@ -67,9 +67,12 @@ final class BenchRunCommand extends ClientCommand {
             defaultValue = "1",
             converter = BenchConverters.Clients.class,
             description =
-                    "Number of clients that share the operations in flight, from 1 to 64. Each has"
-                            + " its own connections and threads. Default: 1.")
+                    "Number of clients that share the operations in flight, from 1 to 10000. Each"
+                            + " has its own connections and session. With several clients, --in-flight"
+                            + " defaults to one operation per client. Default: 1.")
     private int clients;
+
+    @Mixin private ServerPidOption serverPids;
 
     @Option(
             names = "--rate",
@@ -152,7 +155,7 @@ final class BenchRunCommand extends ClientCommand {
             throw new ParameterException(
                     spec.commandLine(), "--json and --plot are the same file: " + json);
         }
-        int maxInFlight = load.maxInFlight();
+        int maxInFlight = Collections.max(inFlight());
         int keyCount =
                 keys == null ? DataSet.defaultKeyCount(load.valueBytes(), maxInFlight) : keys;
         if (maxInFlight > keyCount) {
@@ -161,27 +164,51 @@ final class BenchRunCommand extends ClientCommand {
                     "--in-flight is %d but --keys is %d; each operation in flight needs its own key"
                             .formatted(maxInFlight, keyCount));
         }
-        db.raw().get(Bytes.utf8("bench-0000000000")); // fail fast if the cluster is down
+        List<ProcessHandle> servers = serverPids.processes();
+        db.raw().get(DataSet.key(0)); // fail fast if the cluster is down
         DataSet set = new DataSet(keyCount, contendedKeys, load.valueBytes(), SEED, watchers);
         List<Target> targets = new ArrayList<>(List.of(new FlareDbTarget(db)));
         try {
             while (targets.size() < clients) {
-                targets.add(new FlareDbTarget(connect()));
+                FlareDb client = connect();
+                targets.add(new FlareDbTarget(client));
+                client.raw().get(DataSet.key(0)); // connect before the load starts
             }
-            measure(targets, set, warmUp, output);
+            measure(targets, servers, set, warmUp, output);
         } finally {
             targets.forEach(Target::close);
         }
         return ExitCode.OK;
     }
 
-    private void measure(List<Target> targets, DataSet set, WarmUp warmUp, Output output) {
+    /** Returns the concurrency levels, each of which is a total over all clients. */
+    private List<Integer> inFlight() {
+        if (clients > 1 && !spec.commandLine().getParseResult().hasMatchedOption("--in-flight")) {
+            return List.of(clients);
+        }
+        int lowest = Collections.min(load.inFlight());
+        // In watch-fanout, a client without an operation still has watchers.
+        if (lowest < clients && !workloads.equals(List.of(Workload.WATCH_FANOUT))) {
+            throw new ParameterException(
+                    spec.commandLine(),
+                    "--in-flight is %d but --clients is %d; each client needs an operation in flight"
+                            .formatted(lowest, clients));
+        }
+        return load.inFlight();
+    }
+
+    private void measure(
+            List<Target> targets,
+            List<ProcessHandle> servers,
+            DataSet set,
+            WarmUp warmUp,
+            Output output) {
         String name = targets.getFirst().name();
         Instant started = Instant.now();
         List<LoadResult> results = new ArrayList<>();
         try (var _ = InterruptOnShutdown.ofThisThread()) {
             try {
-                runAll(new LoadRunner(targets, set), warmUp, results);
+                runAll(new LoadRunner(targets, servers, set), warmUp, results);
             } finally {
                 // Report the completed loads even if a later one fails.
                 if (!results.isEmpty()) {
@@ -204,7 +231,7 @@ final class BenchRunCommand extends ClientCommand {
         int perSecond = rate == null ? 0 : rate;
         for (int i = 0; i < runs; i++) {
             for (Workload workload : workloads) {
-                for (int inFlight : load.inFlight()) {
+                for (int inFlight : inFlight()) {
                     LoadOptions each =
                             new LoadOptions(workload, inFlight, perSecond, warmUp, load.duration());
                     LoadResult result = runner.run(each, progress);

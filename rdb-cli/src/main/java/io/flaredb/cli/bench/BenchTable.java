@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /** Formats benchmark results as a text table. */
 final class BenchTable {
@@ -28,6 +29,7 @@ final class BenchTable {
             header.addAll(List.of("MIN/S", "MAX/S"));
         }
         header.addAll(List.of("P50 MS", "P90 MS", "P99 MS", "P99.9 MS", "MAX MS"));
+        header.addAll(List.of("SERVER CPU US/OP", "CLIENT CPU US/OP"));
         header.addAll(List.of("CONFLICTS", "FAILED"));
         if (atRate) {
             header.add("NOT SENT");
@@ -48,6 +50,8 @@ final class BenchTable {
             row.add(millis(result.latencies().p99()));
             row.add(millis(result.latencies().p999()));
             row.add(millis(result.latencies().max()));
+            row.add(micros(result.serverCpuMicros()));
+            row.add(micros(result.clientCpuMicros()));
             row.add(Long.toString(result.conflicts()));
             row.add(Long.toString(summary.failures()));
             if (atRate) {
@@ -69,5 +73,9 @@ final class BenchTable {
 
     static String millis(Duration duration) {
         return String.format(Locale.ROOT, "%.2f", duration.toNanos() / 1e6);
+    }
+
+    private static String micros(@Nullable Double micros) {
+        return micros == null ? "-" : String.format(Locale.ROOT, "%.1f", micros);
     }
 }

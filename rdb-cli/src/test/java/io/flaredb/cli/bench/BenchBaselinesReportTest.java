@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.Latencies;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
@@ -78,6 +79,7 @@ class BenchBaselinesReportTest {
                 0,
                 failure,
                 Duration.ofSeconds(1),
+                CpuTime.UNKNOWN,
                 new Latencies(none, none, none, none, none, List.of()),
                 List.of());
     }

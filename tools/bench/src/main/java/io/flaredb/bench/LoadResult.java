@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  *     time is included in the latencies
  * @param firstFailure the message of the first failure, or null if there was none
  * @param elapsed the actual length of the measurement
+ * @param cpu the CPU time used during the measurement
  * @param latencies the latencies of successes and conflicts; at a fixed rate, measured from the
  *     scheduled start time
  * @param windows the results per time window, in chronological order
@@ -34,6 +35,7 @@ public record LoadResult(
         long notSent,
         @Nullable String firstFailure,
         Duration elapsed,
+        CpuTime cpu,
         Latencies latencies,
         List<Window> windows) {
     public LoadResult {
@@ -43,5 +45,19 @@ public record LoadResult(
     /** Returns the throughput in successful operations per second. */
     public double perSecond() {
         return operations * 1e9 / elapsed.toNanos();
+    }
+
+    /** Returns the servers' CPU time per successful operation, or null if it is unknown. */
+    public @Nullable Double serverCpuMicros() {
+        return microsPerOperation(cpu.servers());
+    }
+
+    /** Returns the load generator's CPU time per successful operation, or null if it is unknown. */
+    public @Nullable Double clientCpuMicros() {
+        return microsPerOperation(cpu.client());
+    }
+
+    private @Nullable Double microsPerOperation(@Nullable Duration time) {
+        return time == null || operations <= 0 ? null : time.toNanos() / 1e3 / operations;
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.bench.load;
 
+import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
@@ -23,23 +24,26 @@ public final class LoadRunner {
     private static final int STEADY_SPAN = 12;
 
     private final List<Target> clients;
+    private final List<ProcessHandle> servers;
     private final DataSet set;
     private final KeySpace space;
     private final Preloader preloader;
 
     /** Creates a runner with a single client. */
     public LoadRunner(Target target, DataSet set) {
-        this(List.of(target), set);
+        this(List.of(target), List.of(), set);
     }
 
     /**
      * Creates a runner that distributes the in-flight operations across several clients.
      *
      * @param clients at least one client, all connected to the same store
+     * @param servers the processes whose CPU time is reported as the servers'; may be empty
      * @param set the data set for all loads; it is preloaded once
      */
-    public LoadRunner(List<? extends Target> clients, DataSet set) {
+    public LoadRunner(List<? extends Target> clients, List<ProcessHandle> servers, DataSet set) {
         this.clients = List.copyOf(clients);
+        this.servers = List.copyOf(servers);
         this.set = set;
         this.space = new KeySpace(set);
         this.preloader = new Preloader(clients.getFirst(), space, set);
@@ -57,6 +61,15 @@ public final class LoadRunner {
      */
     public LoadResult run(LoadOptions options, ProgressListener progress)
             throws InterruptedException {
+        return run(clients, options, progress);
+    }
+
+    /**
+     * Runs one load like {@link #run(LoadOptions, ProgressListener)}, but through other clients of
+     * the same store. The keys are not preloaded again.
+     */
+    public LoadResult run(List<Target> clients, LoadOptions options, ProgressListener progress)
+            throws InterruptedException {
         Workload workload = options.workload();
         if (options.inFlight() > set.keys()) {
             throw new IllegalArgumentException(
@@ -71,10 +84,10 @@ public final class LoadRunner {
         Measurement measurement = new Measurement(clients.size());
         try (CoordinationLoad coordination = new CoordinationLoad()) {
             coordination.open(clients, options, set.watchers());
-            LoadLoop loop = loop(options, coordination, measurement);
+            LoadLoop loop = loop(clients, options, coordination, measurement);
             loop.start();
             try {
-                return run(options, loop, measurement, progress);
+                return measure(options, loop, measurement, progress);
             } finally {
                 loop.end();
             }
@@ -82,7 +95,10 @@ public final class LoadRunner {
     }
 
     private LoadLoop loop(
-            LoadOptions options, CoordinationLoad coordination, Measurement measurement) {
+            List<Target> clients,
+            LoadOptions options,
+            CoordinationLoad coordination,
+            Measurement measurement) {
         SplittableRandom seeds = new SplittableRandom(set.seed());
         List<Slot> slots = new ArrayList<>();
         for (int i = 0; i < options.inFlight(); i++) {
@@ -101,11 +117,12 @@ public final class LoadRunner {
                 : new ClosedLoop(slots, measurement);
     }
 
-    private static LoadResult run(
+    private LoadResult measure(
             LoadOptions options, LoadLoop loop, Measurement measurement, ProgressListener progress)
             throws InterruptedException {
         SteadyStateDetector steady = new SteadyStateDetector(STEADY_SPAN);
         Duration warmedUp = warmUp(options, measurement, steady, progress);
+        CpuTime cpuBefore = CpuTime.read(servers);
         long startNanos = System.nanoTime();
         long endNanos = startNanos + options.duration().toNanos();
         loop.measure(endNanos);
@@ -116,10 +133,11 @@ public final class LoadRunner {
             Window window = measurement.endWindow(System.nanoTime());
             progress.running(options, true, window.end(), window.perSecond());
         }
+        CpuTime cpu = CpuTime.read(servers).since(cpuBefore);
         Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
         loop.end();
         return measurement.result(
-                options, warmedUp, steady.isSteady(), elapsed, loop.notSentNanos());
+                options, warmedUp, steady.isSteady(), elapsed, cpu, loop.notSentNanos());
     }
 
     /**

@@ -1,5 +1,6 @@
 package io.flaredb.bench.load;
 
+import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.Latencies;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
@@ -30,7 +31,7 @@ final class Measurement {
 
     /**
      * One recorder per client, because contention on a shared one would cost more than handling the
-     * responses.
+     * responses. There is at most one per CPU core: each takes 500 KiB and is read in every window.
      */
     private final List<Recorder> latencies;
 
@@ -50,7 +51,7 @@ final class Measurement {
     Measurement(int clients) {
         this.latencies =
                 Stream.generate(() -> new Recorder(MAX_LATENCY_NANOS, DIGITS))
-                        .limit(clients)
+                        .limit(Math.min(clients, Runtime.getRuntime().availableProcessors()))
                         .toList();
     }
 
@@ -72,7 +73,9 @@ final class Measurement {
             } else if (result == OperationResult.CONFLICT) {
                 conflicts.increment();
             }
-            latencies.get(slot.client()).recordValue(recordable(System.nanoTime() - startNanos));
+            latencies
+                    .get(slot.client() % latencies.size())
+                    .recordValue(recordable(System.nanoTime() - startNanos));
         } else {
             failures.increment();
             if (firstFailure.get() == null) {
@@ -147,6 +150,7 @@ final class Measurement {
             Duration warmedUp,
             boolean steady,
             Duration elapsed,
+            CpuTime cpu,
             LongStream notSentNanos) {
         takeLatencies();
         long conflictCount = conflicts.sum();
@@ -163,6 +167,7 @@ final class Measurement {
                 total.getTotalCount() - completed,
                 firstFailure.get(),
                 elapsed,
+                cpu,
                 Latencies.of(total),
                 windows);
     }

@@ -62,6 +62,8 @@ public final class JsonReport {
             double seconds,
             double perSecond,
             LatencyJson latencyUs,
+            @Nullable Double serverCpuUsPerOp,
+            @Nullable Double clientCpuUsPerOp,
             List<List<Double>> percentiles,
             List<WindowJson> windows) {}
 
@@ -72,6 +74,8 @@ public final class JsonReport {
             int runs,
             ThroughputJson perSecond,
             LatencyJson latencyUs,
+            @Nullable Double serverCpuUsPerOp,
+            @Nullable Double clientCpuUsPerOp,
             long failures,
             long notSent) {}
 
@@ -133,6 +137,8 @@ public final class JsonReport {
                 seconds(result.elapsed()),
                 result.perSecond(),
                 toJson(result.latencies()),
+                result.serverCpuMicros(),
+                result.clientCpuMicros(),
                 result.latencies().curve().stream()
                         .map(point -> List.of(point.percentile(), micros(point.latency())))
                         .toList(),
@@ -150,6 +156,8 @@ public final class JsonReport {
                 new ThroughputJson(
                         median.perSecond(), summary.minPerSecond(), summary.maxPerSecond()),
                 toJson(median.latencies()),
+                median.serverCpuMicros(),
+                median.clientCpuMicros(),
                 summary.failures(),
                 summary.notSent());
     }

@@ -3,6 +3,7 @@ package io.flaredb.bench.load;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
@@ -110,7 +111,12 @@ class FixedRateLoopTest {
 
     private LoadResult result(FixedRateLoop loop) {
         return measurement.result(
-                OPTIONS, Duration.ZERO, true, Duration.ofSeconds(1), loop.notSentNanos());
+                OPTIONS,
+                Duration.ZERO,
+                true,
+                Duration.ofSeconds(1),
+                CpuTime.UNKNOWN,
+                loop.notSentNanos());
     }
 
     private FixedRateLoop loop(int inFlight, int perSecond) {

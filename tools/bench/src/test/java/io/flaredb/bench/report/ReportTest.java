@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.Latencies;
 import io.flaredb.bench.Latencies.Point;
@@ -77,6 +78,7 @@ class ReportTest {
                 notSent,
                 null,
                 Duration.ofSeconds(2),
+                CpuTime.UNKNOWN,
                 new Latencies(milli, milli, p99, p99, p99, List.of()),
                 List.of());
     }
@@ -104,6 +106,8 @@ class ReportTest {
         JsonObject put = json.getAsJsonArray("results").get(0).getAsJsonObject();
         assertThat(put.get("workload").getAsString()).isEqualTo("put");
         assertThat(put.get("rate").isJsonNull()).isTrue();
+        assertThat(put.get("server_cpu_us_per_op").getAsDouble()).isEqualTo(20);
+        assertThat(put.get("client_cpu_us_per_op").getAsDouble()).isEqualTo(10);
         assertThat(put.get("late").getAsInt()).isEqualTo(2);
         assertThat(put.get("first_failure").isJsonNull()).isTrue();
         assertThat(put.get("per_second").getAsDouble()).isEqualTo(150);
@@ -163,6 +167,7 @@ class ReportTest {
                         0,
                         "refused",
                         Duration.ofSeconds(1),
+                        CpuTime.UNKNOWN,
                         new Latencies(
                                 Duration.ZERO,
                                 Duration.ZERO,
@@ -209,6 +214,7 @@ class ReportTest {
                 0,
                 failure,
                 Duration.ofSeconds(2),
+                new CpuTime(Duration.ofMillis(3), Duration.ofMillis(6)),
                 new Latencies(
                         milli,
                         Duration.ofMillis(2),
