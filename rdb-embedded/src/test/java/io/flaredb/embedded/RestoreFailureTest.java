@@ -19,6 +19,7 @@ import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.server.InitialRegions;
@@ -68,6 +69,7 @@ class RestoreFailureTest {
                         false,
                         new ClientIdentity(options.credentials(), options.token()),
                         options.metrics(),
+                        ClientThreads.unshared(),
                         timer);
         KEYS.forEach(key -> db.cas().put(key, key));
         backup = root.resolve("backup");

@@ -16,6 +16,7 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.store.BackendClusterClient;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.DeleteRangeRequest;
@@ -194,6 +195,7 @@ class RetryAcrossRangeChangeTest {
                         false,
                         new ClientIdentity(options.credentials(), options.token()),
                         options.metrics(),
+                        ClientThreads.unshared(),
                         timer);
         var request = hasCallerId ? deleteRange("", "") : DeleteRangeRequest.getDefaultInstance();
         var user = RegionContext.newBuilder().setOnBehalfOf("alice").build();

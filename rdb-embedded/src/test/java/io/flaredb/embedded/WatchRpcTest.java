@@ -15,6 +15,7 @@ import io.flaredb.client.internal.cursor.CursorState;
 import io.flaredb.client.internal.cursor.SubrangeState;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.internal.watcher.RangeWatcher;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.metrics.ClientMetrics;
@@ -234,6 +235,7 @@ class WatchRpcTest {
                                 /* endpointsOnly= */ false,
                                 new ClientIdentity(InsecureChannelCredentials.create(), null),
                                 ClientMetrics.NONE,
+                                ClientThreads.unshared(),
                                 timer);
                 var manager =
                         WatchManager.forNonBlockingListeners(backend, timer, ClientMetrics.NONE)) {

@@ -7,6 +7,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs delayed actions on one daemon thread. Thread-safe.
@@ -17,9 +18,12 @@ import java.util.concurrent.atomic.AtomicBoolean;
 public final class Timer implements AutoCloseable {
     private final ScheduledThreadPoolExecutor executor;
     private final Set<OneShotTask> pending = ConcurrentHashMap.newKeySet();
+    private final boolean ownsThread;
+    private volatile boolean closed;
 
     /** Starts the timer thread with the given name. */
     public Timer(String name) {
+        this.ownsThread = true;
         this.executor =
                 new ScheduledThreadPoolExecutor(
                         1,
@@ -33,6 +37,15 @@ public final class Timer implements AutoCloseable {
     }
 
     /**
+     * Creates a timer on the thread of another. It must be closed separately, which does not affect
+     * the owner.
+     */
+    public Timer(Timer owner) {
+        this.executor = owner.executor;
+        this.ownsThread = false;
+    }
+
+    /**
      * Schedules an action. If the timer is closed, runs the action immediately on the calling
      * thread.
      *
@@ -42,41 +55,51 @@ public final class Timer implements AutoCloseable {
         OneShotTask oneShot = new OneShotTask(action);
         pending.add(oneShot);
         try {
-            Future<?> scheduled = executor.schedule(oneShot, nanos, TimeUnit.NANOSECONDS);
-            return () -> {
-                if (oneShot.claim()) {
-                    scheduled.cancel(false);
-                }
-            };
-        } catch (RejectedExecutionException closed) {
-            oneShot.run();
-            return () -> {};
+            if (!closed) {
+                oneShot.scheduled = executor.schedule(oneShot, nanos, TimeUnit.NANOSECONDS);
+                return oneShot::claim;
+            }
+        } catch (RejectedExecutionException e) {
+            // The thread has stopped.
         }
+        oneShot.run();
+        return () -> {};
     }
 
     /**
      * Returns whether actions now run immediately, so that an action must not reschedule itself.
      */
     public boolean isClosed() {
-        return executor.isShutdown();
+        return closed || executor.isShutdown();
     }
 
     @Override
     public void close() {
-        executor.shutdownNow();
+        closed = true;
+        if (ownsThread) {
+            executor.shutdownNow();
+        }
         pending.forEach(OneShotTask::run);
     }
 
     private final class OneShotTask implements Runnable {
         private final Runnable action;
         private final AtomicBoolean started = new AtomicBoolean();
+        private volatile @Nullable Future<?> scheduled;
 
         OneShotTask(Runnable action) {
             this.action = action;
         }
 
         boolean claim() {
-            return started.compareAndSet(false, true) && pending.remove(this);
+            if (!started.compareAndSet(false, true)) {
+                return false;
+            }
+            Future<?> queued = scheduled;
+            if (queued != null) {
+                queued.cancel(false);
+            }
+            return pending.remove(this);
         }
 
         @Override

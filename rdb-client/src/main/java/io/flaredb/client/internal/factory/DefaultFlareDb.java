@@ -35,6 +35,7 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.internal.view.SnapshotClient;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.lease.Leases;
@@ -99,31 +100,43 @@ public final class DefaultFlareDb implements FlareDb {
         if (problem != null) {
             throw new RequestRejectedException(problem);
         }
-        return open(
-                "flaredb-client-timer",
-                timer ->
-                        new RemoteBackend(
-                                endpoints,
-                                options.endpointsOnly(),
-                                new ClientIdentity(options.credentials(), options.token()),
-                                options.metrics(),
-                                timer),
-                options);
+        ClientThreads threads = ClientThreads.shared(options.executor(), options.token());
+        try {
+            return open(
+                    "flaredb-client-timer",
+                    threads::newTimer,
+                    timer ->
+                            new RemoteBackend(
+                                    endpoints,
+                                    options.endpointsOnly(),
+                                    new ClientIdentity(options.credentials(), options.token()),
+                                    options.metrics(),
+                                    threads,
+                                    timer),
+                    options);
+        } catch (RuntimeException | Error e) {
+            threads.close();
+            throw e;
+        }
     }
 
-    /** Starts a timer thread and opens a backend that uses it. The result owns both. */
+    /** Creates a timer and opens a backend that uses it. The result owns both. */
     static FlareDb open(
-            String timerThreadName, Function<Timer, Backend> backend, FlareDbOptions options) {
-        Timer timer = new Timer(timerThreadName);
+            String timerThreadName,
+            Function<String, Timer> timers,
+            Function<Timer, Backend> backend,
+            FlareDbOptions options) {
+        Timer timer = timers.apply(timerThreadName);
         try {
-            return new DefaultFlareDb(backend.apply(timer), timer, options);
+            return new DefaultFlareDb(
+                    backend.apply(timer), timer, timers.apply("flaredb-lease-timer"), options);
         } catch (RuntimeException | Error e) {
             timer.close();
             throw e;
         }
     }
 
-    private DefaultFlareDb(Backend backend, Timer timer, FlareDbOptions options) {
+    private DefaultFlareDb(Backend backend, Timer timer, Timer leaseTimer, FlareDbOptions options) {
         this.backend = backend;
         this.timer = timer;
         this.retry = new RetryLoop(timer);
@@ -191,7 +204,7 @@ public final class DefaultFlareDb implements FlareDb {
                 new BlockingWatchClient(
                         new AsyncWatchClient(watchManager, direct),
                         new AsyncWatchClient(watchManager, dispatching));
-        this.leaseTimer = new Timer("flaredb-lease-timer");
+        this.leaseTimer = leaseTimer;
         this.leaseLossCallbacks =
                 new CallbackPool(
                         "flaredb-lease-lost", LEASE_LOSS_THREADS, Duration.ZERO, leaseTimer);

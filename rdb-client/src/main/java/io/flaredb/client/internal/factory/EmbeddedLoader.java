@@ -5,6 +5,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.spi.EmbeddedProvider;
+import io.flaredb.net.flow.Timer;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.ServiceLoader;
@@ -48,6 +49,7 @@ public final class EmbeddedLoader {
         }
         return DefaultFlareDb.open(
                 "flaredb-embedded-timer",
+                Timer::new,
                 timer -> provider.get().open(dataDir, store, timer),
                 options);
     }

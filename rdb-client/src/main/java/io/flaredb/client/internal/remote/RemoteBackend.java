@@ -25,6 +25,7 @@ import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.internal.transport.RouteSelector;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.tso.TimestampRange;
@@ -50,6 +51,7 @@ import java.util.concurrent.CompletableFuture;
  * The backend for a cluster that is reached over gRPC through its placement driver. Thread-safe.
  */
 public final class RemoteBackend implements Backend {
+    private final ClientThreads threads;
     private final ChannelPool channels;
 
     /**
@@ -85,6 +87,7 @@ public final class RemoteBackend implements Backend {
      *
      * @param endpoints a comma-separated list of "host:port"
      * @param endpointsOnly whether to connect to no other address
+     * @param threads closed with this backend
      * @param timer must remain open until this backend is closed
      * @throws InvalidRequestException if an address is malformed
      */
@@ -93,12 +96,14 @@ public final class RemoteBackend implements Backend {
             boolean endpointsOnly,
             ClientIdentity identity,
             ClientMetrics metrics,
+            ClientThreads threads,
             Timer timer) {
         // Parse before creating anything that must be closed.
         List<HostAndPort> addresses = parseEndpoints(endpoints);
-        this.channels = new ChannelPool(identity);
-        this.pdChannels = new ChannelPool(channels);
-        this.coordinationChannels = ChannelPool.singleThreaded(identity);
+        this.threads = threads;
+        this.channels = threads.newRequestPool(identity);
+        this.pdChannels = threads.newRequestPool(identity);
+        this.coordinationChannels = threads.newCoordinationPool(identity);
         this.retry = new RetryLoop(timer, metrics);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
@@ -109,7 +114,7 @@ public final class RemoteBackend implements Backend {
                 new RemoteKvSender(
                         regions, new IdempotentWriter(locator, stores, regions, retry), null);
 
-        this.watchChannels = new ChannelPool(identity);
+        this.watchChannels = threads.newWatchPool(identity);
         this.watches =
                 new RemoteWatchTransport(
                         watchChannels,
@@ -326,5 +331,6 @@ public final class RemoteBackend implements Backend {
         pdChannels.close();
         coordinationChannels.close();
         channels.close();
+        threads.close();
     }
 }

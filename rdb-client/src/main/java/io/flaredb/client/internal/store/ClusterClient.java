@@ -9,6 +9,7 @@ import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.tso.TimestampRange;
@@ -46,6 +47,7 @@ public interface ClusterClient extends AutoCloseable {
                         /* endpointsOnly= */ false,
                         new ClientIdentity(credentials, null),
                         ClientMetrics.NONE,
+                        ClientThreads.unshared(),
                         timer),
                 local,
                 timer);

@@ -30,8 +30,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Maintains one connection per server and owns the event loops. The client has its own loops so
- * that it can batch requests on the thread that sends them. Thread-safe.
+ * Maintains one connection per server. The client has its own event loops so that it can batch
+ * requests on the thread that sends them. Thread-safe.
  */
 public final class ChannelPool implements AutoCloseable {
     /**
@@ -76,7 +76,7 @@ public final class ChannelPool implements AutoCloseable {
     /** Pipelines two requests of the maximum size. */
     private static final long MAX_WINDOW_BYTES = 18L << 20;
 
-    private static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
+    static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
     private final EventLoopGroup loops;
     private final boolean ownsLoops;
@@ -136,24 +136,18 @@ public final class ChannelPool implements AutoCloseable {
         this(identity, idleTimeout, LOOPS);
     }
 
-    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
     private ChannelPool(ClientIdentity identity, Duration idleTimeout, int loopCount) {
         this.identity = identity;
         this.idleTimeout = idleTimeout;
-        this.loops =
-                new NioEventLoopGroup(
-                        loopCount, new DefaultThreadFactory("flaredb-client-io", true));
+        this.loops = newLoops(loopCount);
         this.ownsLoops = true;
     }
 
-    /**
-     * Creates a pool with its own connections on the event loops of another pool. It must be closed
-     * before that pool.
-     */
-    public ChannelPool(ChannelPool owner) {
-        this.identity = owner.identity;
-        this.idleTimeout = owner.idleTimeout;
-        this.loops = owner.loops;
+    /** Creates a pool on event loops that must run until it is closed. */
+    ChannelPool(ClientIdentity identity, EventLoopGroup loops) {
+        this.identity = identity;
+        this.idleTimeout = IDLE_TIMEOUT;
+        this.loops = loops;
         this.ownsLoops = false;
     }
 
@@ -516,7 +510,16 @@ public final class ChannelPool implements AutoCloseable {
             Thread.currentThread().interrupt();
         }
         if (ownsLoops) {
-            loops.shutdownGracefully(0, CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+            stopLoops(loops);
         }
+    }
+
+    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
+    static EventLoopGroup newLoops(int count) {
+        return new NioEventLoopGroup(count, new DefaultThreadFactory("flaredb-client-io", true));
+    }
+
+    static void stopLoops(EventLoopGroup loops) {
+        loops.shutdownGracefully(0, CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
     }
 }

@@ -1,0 +1,88 @@
+package io.flaredb.client.internal.transport;
+
+import io.flaredb.net.flow.Timer;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Executor;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One client's reference to its event loops and timer threads. The threads stop when their last
+ * reference is closed. Thread-safe.
+ */
+public final class ClientThreads implements AutoCloseable {
+    private static final Map<Object, Group> GROUPS = new HashMap<>(); // guarded by itself
+
+    private final Object key;
+    private final Group group;
+    private boolean closed; // guarded by GROUPS
+
+    /** The mutable state is guarded by {@link #GROUPS}. */
+    private static final class Group {
+        final EventLoopGroup requests = ChannelPool.newLoops(ChannelPool.LOOPS);
+        final EventLoopGroup watches = ChannelPool.newLoops(ChannelPool.LOOPS);
+        final EventLoopGroup coordination = ChannelPool.newLoops(1);
+        final Map<String, Timer> timers = new HashMap<>();
+        int references;
+    }
+
+    /** The application's code that can block the threads. */
+    private record SharingKey(Executor executor, @Nullable Supplier<String> token) {}
+
+    private ClientThreads(Object key) {
+        this.key = key;
+        synchronized (GROUPS) {
+            this.group = GROUPS.computeIfAbsent(key, unused -> new Group());
+            group.references++;
+        }
+    }
+
+    /**
+     * Returns the threads of all clients with this executor and token supplier. Neither can
+     * therefore block a client that does not use it.
+     */
+    public static ClientThreads shared(Executor executor, @Nullable Supplier<String> token) {
+        return new ClientThreads(new SharingKey(executor, token));
+    }
+
+    /** Returns threads that no other client uses. */
+    public static ClientThreads unshared() {
+        return new ClientThreads(new Object());
+    }
+
+    /** Creates a timer on the thread with this name. The caller must close it. */
+    public Timer newTimer(String threadName) {
+        synchronized (GROUPS) {
+            return new Timer(group.timers.computeIfAbsent(threadName, Timer::new));
+        }
+    }
+
+    public ChannelPool newRequestPool(ClientIdentity identity) {
+        return new ChannelPool(identity, group.requests);
+    }
+
+    public ChannelPool newWatchPool(ClientIdentity identity) {
+        return new ChannelPool(identity, group.watches);
+    }
+
+    public ChannelPool newCoordinationPool(ClientIdentity identity) {
+        return new ChannelPool(identity, group.coordination);
+    }
+
+    /** Releases the reference. Close the pools first. Idempotent. */
+    @Override
+    public void close() {
+        synchronized (GROUPS) {
+            if (!closed && --group.references == 0) {
+                GROUPS.remove(key);
+                List.of(group.requests, group.watches, group.coordination)
+                        .forEach(ChannelPool::stopLoops);
+                group.timers.values().forEach(Timer::close);
+            }
+            closed = true;
+        }
+    }
+}
