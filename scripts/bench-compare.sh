@@ -4,14 +4,17 @@
 #
 #   scripts/bench-compare.sh [OPTION...]
 #
-# Options, with defaults in parentheses. A scenario is one workload at one concurrency level.
+# Options, with defaults in parentheses. A scenario is one workload at one client count and concurrency.
 #
 #   --rounds N         trials per system (5)
 #   --seconds N        measurement time per scenario (20)
 #   --warm-up N        minimum warm-up per trial, in seconds (20)
 #   --warm-up-limit N  maximum warm-up while the JIT compiler is busy (180, or --warm-up if larger)
 #   --settle N         unmeasured seconds before each scenario (2)
-#   --in-flight LIST   concurrency levels (1,64,256)
+#   --in-flight LIST   operations in flight over all clients (the values of --clients, or 1,64,256)
+#   --clients LIST     client counts (1); each client has its own connection. A count runs at every
+#                      --in-flight level that is at least as high, so --clients 1,256 measures one client
+#                      with 1 and with 256 in flight, and 256 clients with 1 each
 #   --nodes N          servers per system (1)
 #   --workloads LIST   workloads to run, in order (get,put,cas); FlareDB and etcd also support
 #                      watch-latency (1,000 writes per second), watch-fanout (1,000 watchers), lock
@@ -25,6 +28,10 @@
 #   --data DIR         directory for server data, on the disk under test (TMPDIR or /var/tmp)
 #   --quick            smoke test: one round, one second per scenario, few keys
 #   --no-build         use the existing build
+#
+# report.md and report.json show throughput, latency, and the CPU time per operation of the servers and of
+# the load generator. throughput.png is a bar chart. A write burst slows etcd 3.4's later reads, so etcd is
+# preloaded slowly, and its gets are warmed up and measured before any other workload.
 #
 # etcd and Redis are taken from PATH. If they are missing, their Debian packages are unpacked into
 # tools/compare/target/programs; nothing is installed. The other systems are Maven dependencies. A system
@@ -70,7 +77,7 @@ while [ $# -gt 0 ]; do
             data=$2
             shift
             ;;
-        --systems | --regions | --in-flight | --workloads | --report)
+        --systems | --regions | --in-flight | --clients | --workloads | --report)
             [ -n "${2-}" ] || usage_error "$1 needs a value"
             [ "$1" != --systems ] || systems=$2
             options+=("$1" "$2")

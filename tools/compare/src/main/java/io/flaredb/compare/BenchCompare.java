@@ -6,6 +6,7 @@ import io.flaredb.bench.Workload;
 import io.flaredb.compare.load.Scenario;
 import io.flaredb.compare.report.JsonComparisonReport;
 import io.flaredb.compare.report.MarkdownReport;
+import io.flaredb.compare.report.ThroughputChart;
 import io.flaredb.compare.system.ComparedSystem;
 import io.flaredb.compare.system.Installation;
 import io.flaredb.compare.system.ProcessGroup;
@@ -81,8 +82,16 @@ final class BenchCompare implements Callable<Integer> {
             names = "--in-flight",
             split = ",",
             defaultValue = "1,64,256",
-            description = "Concurrency levels. Default: 1,64,256.")
+            description =
+                    "Operations in flight over all clients. Default: the values of --clients"
+                            + " if given, otherwise 1,64,256.")
     private List<Integer> inFlight = new ArrayList<>();
+
+    @Option(
+            names = "--clients",
+            split = ",",
+            description = "Client counts; each client has its own connection. Default: 1.")
+    private List<Integer> clients = new ArrayList<>();
 
     @Option(names = "--nodes", description = "Number of servers per system. Default: 1.")
     private int nodes = 1;
@@ -218,7 +227,10 @@ final class BenchCompare implements Callable<Integer> {
     }
 
     private Plan plan() {
-        List<Integer> concurrency = orQuick("--in-flight", inFlight, List.of(64));
+        List<Integer> concurrency =
+                isGiven("--clients") && !isGiven("--in-flight")
+                        ? clients
+                        : orQuick("--in-flight", inFlight, List.of(64));
         return new Plan(
                 orQuick("--rounds", rounds, 1),
                 warmUp(),
@@ -227,6 +239,7 @@ final class BenchCompare implements Callable<Integer> {
                 nodes,
                 workloads,
                 concurrency,
+                isGiven("--clients") ? clients : List.of(1),
                 valueSize,
                 keys == null ? defaultKeyCount(concurrency) : keys);
     }
@@ -253,8 +266,11 @@ final class BenchCompare implements Callable<Integer> {
      * value}.
      */
     private <T> T orQuick(String option, T value, T quickValue) {
-        boolean given = spec.commandLine().getParseResult().hasMatchedOption(option);
-        return quick && !given ? quickValue : value;
+        return quick && !isGiven(option) ? quickValue : value;
+    }
+
+    private boolean isGiven(String option) {
+        return spec.commandLine().getParseResult().hasMatchedOption(option);
     }
 
     private static Duration duration(double seconds) {
@@ -299,6 +315,11 @@ final class BenchCompare implements Callable<Integer> {
         }
         System.out.println();
         System.out.print(results.markdown());
+        try {
+            ThroughputChart.write(results.samples(), directory.resolve("throughput.png"));
+        } catch (IOException e) {
+            System.err.println("bench-compare: cannot write the chart: " + e);
+        }
         System.out.println("report: " + directory);
         results.failures().forEach(each -> System.err.println("FAILED: " + each + "; see " + logs));
         return results.failures().isEmpty() ? 0 : 1;
@@ -345,7 +366,7 @@ final class BenchCompare implements Callable<Integer> {
             String name = system.name();
             Optional<String> skipReason =
                     plan.scenarios(system).isEmpty()
-                            ? Optional.of("supports none of the requested workloads")
+                            ? Optional.of("supports none of the requested scenarios")
                             : system.skipReason(plan.nodes());
             if (skipReason.isPresent()) {
                 System.out.println("skipped " + name + ": " + skipReason.get());

@@ -7,6 +7,7 @@ import io.flaredb.compare.load.Scenario;
 import io.flaredb.compare.system.ComparedSystem;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 
@@ -18,6 +19,7 @@ import java.util.Set;
  * @param settling the unmeasured run time before each scenario
  * @param duration the measurement time per scenario
  * @param nodes the number of servers per system
+ * @param clients the client counts; each runs at every concurrency level that is at least as high
  * @param valueBytes the size of each value
  * @param keys the number of raw keys, and also of CAS keys
  */
@@ -29,6 +31,7 @@ record Plan(
         int nodes,
         List<Workload> workloads,
         List<Integer> inFlight,
+        List<Integer> clients,
         int valueBytes,
         int keys) {
     /** Time allowed for startup and for delays on a busy machine. */
@@ -39,6 +42,7 @@ record Plan(
 
     private static final long SEED = 1;
 
+    private static final int MAX_CLIENTS = 10_000;
     private static final int MAX_IN_FLIGHT = 65_536; // the FlareDB client's default limit
     private static final Set<Workload> SUPPORTED_WORKLOADS =
             Set.of(
@@ -65,6 +69,14 @@ record Plan(
         }
         workloads = List.copyOf(workloads);
         inFlight = List.copyOf(inFlight);
+        clients = List.copyOf(clients);
+        if (clients.isEmpty()
+                || Set.copyOf(clients).size() < clients.size()
+                || clients.stream().anyMatch(count -> count < 1 || count > MAX_CLIENTS)) {
+            throw new IllegalArgumentException(
+                    "--clients is %s; it must list distinct numbers between 1 and %d"
+                            .formatted(clients, MAX_CLIENTS));
+        }
         if (Set.copyOf(workloads).size() < workloads.size()
                 || Set.copyOf(inFlight).size() < inFlight.size()) {
             throw new IllegalArgumentException(
@@ -82,14 +94,24 @@ record Plan(
                                     + " and %d with %d keys")
                             .formatted(limit, keys));
         }
+        if (highest < Collections.max(clients)
+                || Collections.min(inFlight) < Collections.min(clients)) {
+            throw new IllegalArgumentException(
+                    "--in-flight is %s but --clients is %s; each client needs an operation in flight"
+                            .formatted(inFlight, clients));
+        }
     }
 
     /** Returns the scenarios that the system supports. */
     List<Scenario> scenarios(ComparedSystem system) {
         List<Scenario> scenarios = new ArrayList<>();
         for (Workload workload : workloads) {
-            if (system.supports(workload)) {
-                inFlight.forEach(each -> scenarios.add(new Scenario(workload, each)));
+            for (int count : clients) {
+                if (system.supports(workload) && (count == 1 || system.hasRemoteClients())) {
+                    inFlight.stream()
+                            .filter(level -> level >= count)
+                            .forEach(level -> scenarios.add(new Scenario(workload, level, count)));
+                }
             }
         }
         return scenarios;

@@ -56,6 +56,8 @@ final class RunEnvironment {
                                 .collect(Collectors.joining("; ")),
                 "ratio: FlareDB's throughput divided by the system's in the same"
                         + " round; median of all rounds",
+                "CPU us/op: the CPU time of all servers, or of the load generator with all its"
+                        + " clients, per operation",
                 "JIT: the JIT compilers' share of the CPU time of the client and the servers");
     }
 

@@ -2,6 +2,7 @@ package io.flaredb.compare.rheakv;
 
 import com.alipay.sofa.jraft.rhea.client.DefaultRheaKVStore;
 import com.alipay.sofa.jraft.rhea.client.RheaKVStore;
+import com.alipay.sofa.jraft.rhea.options.BatchingOptions;
 import com.alipay.sofa.jraft.rhea.options.RpcOptions;
 import com.alipay.sofa.jraft.rhea.options.configured.MultiRegionRouteTableOptionsConfigured;
 import com.alipay.sofa.jraft.rhea.options.configured.PlacementDriverOptionsConfigured;
@@ -30,11 +31,20 @@ final class RheaKvTarget extends ComparedTarget {
     private static final int NO_CALLBACK_THREADS = 0;
 
     private final RheaKVStore store = new DefaultRheaKVStore();
-    private final Map<Bytes, byte[]> lastValues = new ConcurrentHashMap<>();
+    private final Map<Bytes, byte[]> lastValues;
 
-    /** Connects to the given comma-separated addresses. */
-    RheaKvTarget(String addresses) {
+    /**
+     * Connects to the given comma-separated addresses.
+     *
+     * @param pipelined enables batching; with one operation in flight, it would only add three
+     *     threads and a handoff
+     * @param lastValues shared by all clients, because a key's writer changes between scenarios
+     */
+    RheaKvTarget(String addresses, boolean pipelined, Map<Bytes, byte[]> lastValues) {
         super("rheakv");
+        this.lastValues = lastValues;
+        BatchingOptions batching = new BatchingOptions();
+        batching.setAllowBatching(pipelined);
         RpcOptions rpc = new RpcOptions();
         rpc.setCallbackExecutorCorePoolSize(NO_CALLBACK_THREADS);
         rpc.setCallbackExecutorMaximumPoolSize(NO_CALLBACK_THREADS);
@@ -43,6 +53,7 @@ final class RheaKvTarget extends ComparedTarget {
                         RheaKVStoreOptionsConfigured.newConfigured()
                                 .withClusterName(RheaKvServer.CLUSTER)
                                 .withRpcOptions(rpc)
+                                .withBatchingOptions(batching)
                                 .withUseParallelKVExecutor(false)
                                 .withPlacementDriverOptions(
                                         PlacementDriverOptionsConfigured.newConfigured()
@@ -61,7 +72,13 @@ final class RheaKvTarget extends ComparedTarget {
     }
 
     public static void main(String[] arguments) {
-        LoadClient.main(arguments, addresses -> new RheaKvTarget(String.join(",", addresses)));
+        Map<Bytes, byte[]> lastValues = new ConcurrentHashMap<>();
+        LoadClient.main(
+                arguments,
+                addresses ->
+                        pipelined ->
+                                new RheaKvTarget(
+                                        String.join(",", addresses), pipelined, lastValues));
     }
 
     @Override

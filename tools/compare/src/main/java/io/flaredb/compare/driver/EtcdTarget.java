@@ -28,8 +28,12 @@ import io.flaredb.compare.load.LoadClient;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.StreamObserver;
+import java.util.List;
+import java.util.Map;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -41,9 +45,14 @@ final class EtcdTarget extends ComparedTarget {
     /** Longer than any scenario, so that the leases of lock contenders need no renewal. */
     private static final long LEASE_TTL_SECONDS = 7 * 24 * 60 * 60;
 
+    /** Limits preloading to 400 keys per commit interval of 100 ms. */
+    private static final Executor PRELOAD_PAUSE =
+            CompletableFuture.delayedExecutor(8, TimeUnit.MILLISECONDS);
+
     private final ManagedChannel channel;
     private final KVStub kv;
     private @Nullable EtcdWatchStream watches; // opened by the first watch
+    private CompletableFuture<Void> preloaded = CompletableFuture.allOf(); // guarded by this
 
     /** Connects to the leader at {@code address}. */
     EtcdTarget(String address) {
@@ -53,7 +62,28 @@ final class EtcdTarget extends ComparedTarget {
     }
 
     public static void main(String[] arguments) {
-        LoadClient.main(arguments, addresses -> new EtcdTarget(EtcdLeader.among(addresses)));
+        LoadClient.main(
+                arguments,
+                addresses -> {
+                    String leader = EtcdLeader.among(addresses);
+                    return _ -> new EtcdTarget(leader);
+                });
+    }
+
+    /**
+     * etcd 3.4 copies its read buffer for every read. The buffer starts with 512 entries, grows to
+     * the largest number of writes between two backend commits, and does not shrink.
+     */
+    @Override
+    protected boolean writesSlowLaterReads() {
+        return true;
+    }
+
+    /** Preloads slowly, so that the read buffer keeps its initial size. */
+    @Override
+    protected synchronized CompletableFuture<Void> preload(List<Map.Entry<Bytes, Bytes>> entries) {
+        preloaded = preloaded.thenComposeAsync(_ -> super.preload(entries), PRELOAD_PAUSE);
+        return preloaded;
     }
 
     @Override

@@ -22,6 +22,7 @@ final class FlareDbLoad {
     public static void main(String[] arguments) {
         LoadClient.main(
                 arguments,
-                addresses -> new FlareDbTarget(FlareDb.connect(addresses.getFirst(), OPTIONS)));
+                addresses ->
+                        _ -> new FlareDbTarget(FlareDb.connect(addresses.getFirst(), OPTIONS)));
     }
 }

@@ -10,6 +10,6 @@ final class RedisMergedLoad {
     private RedisMergedLoad() {}
 
     public static void main(String[] arguments) {
-        LoadClient.main(arguments, addresses -> new RedisTarget(addresses.getFirst(), true));
+        LoadClient.main(arguments, addresses -> RedisTarget.factory(addresses.getFirst(), true));
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.compare.driver;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.compare.load.ClientFactory;
 import io.flaredb.compare.load.ComparedTarget;
 import io.flaredb.compare.load.LoadClient;
 import io.lettuce.core.RedisClient;
@@ -41,25 +42,27 @@ final class RedisTarget extends ComparedTarget {
             return version
             """;
 
-    private final ClientResources resources;
-    private final RedisClient client;
     private final StatefulRedisConnection<byte[], byte[]> connection;
     private final RedisAsyncCommands<byte[], byte[]> commands;
     private final String swap;
 
+    private RedisTarget(RedisClient client) {
+        super("redis");
+        connection = client.connect(ByteArrayCodec.INSTANCE);
+        commands = connection.async();
+        swap = connection.sync().scriptLoad(SWAP.getBytes(StandardCharsets.US_ASCII));
+    }
+
     /**
-     * Connects to Redis.
+     * Returns a factory of connections that share their event loops.
      *
      * @param merging whether the commands issued while handling one socket read are flushed
      *     together; by default Lettuce flushes each command
      */
-    RedisTarget(String address, boolean merging) {
-        super("redis");
-        resources = resources(merging);
-        client = RedisClient.create(resources, RedisURI.create("redis://" + address));
-        connection = client.connect(ByteArrayCodec.INSTANCE);
-        commands = connection.async();
-        swap = connection.sync().scriptLoad(SWAP.getBytes(StandardCharsets.US_ASCII));
+    static ClientFactory factory(String address, boolean merging) {
+        RedisClient client =
+                RedisClient.create(resources(merging), RedisURI.create("redis://" + address));
+        return _ -> new RedisTarget(client);
     }
 
     private static ClientResources resources(boolean merging) {
@@ -70,7 +73,7 @@ final class RedisTarget extends ComparedTarget {
     }
 
     public static void main(String[] arguments) {
-        LoadClient.main(arguments, addresses -> new RedisTarget(addresses.getFirst(), false));
+        LoadClient.main(arguments, addresses -> factory(addresses.getFirst(), false));
     }
 
     private static final class FlushConsolidation implements NettyCustomizer {
@@ -114,7 +117,5 @@ final class RedisTarget extends ComparedTarget {
     @Override
     public void close() {
         connection.close();
-        client.shutdown();
-        resources.shutdown();
     }
 }

@@ -19,7 +19,8 @@ import org.apache.zookeeper.ZooKeeper;
 
 /**
  * The benchmark driver for ZooKeeper, using the asynchronous API on one session. Each key is a
- * znode under {@code /r} (raw) or {@code /v} (CAS).
+ * znode under {@code /r} (raw) or {@code /v} (CAS). The library starts two threads per session and
+ * cannot share them.
  *
  * <p>The session's server serves reads from its local state, so with several servers they are
  * <b>not</b> linearizable.
@@ -55,7 +56,7 @@ final class ZooKeeperTarget extends ComparedTarget {
     }
 
     public static void main(String[] arguments) {
-        LoadClient.main(arguments, ZooKeeperTarget::new);
+        LoadClient.main(arguments, addresses -> _ -> new ZooKeeperTarget(addresses));
     }
 
     private void makeParent(String path) throws InterruptedException, KeeperException {

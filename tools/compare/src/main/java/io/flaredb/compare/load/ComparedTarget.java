@@ -31,6 +31,11 @@ public abstract class ComparedTarget implements Target {
         return name;
     }
 
+    /** Returns whether gets must be measured before any write load, including the warm-up. */
+    protected boolean writesSlowLaterReads() {
+        return false;
+    }
+
     /** Returns the stored form of a raw key. */
     protected static byte[] raw(Bytes key) {
         return prefixed(RAW, key);
@@ -63,12 +68,13 @@ public abstract class ComparedTarget implements Target {
             while (rest.hasNext() && next.size() < PRELOAD_CONCURRENCY) {
                 next.add(rest.next());
             }
-            done = done.thenCompose(before -> putAll(next));
+            done = done.thenCompose(before -> preload(next));
         }
         return done;
     }
 
-    private CompletableFuture<Void> putAll(List<Map.Entry<Bytes, Bytes>> entries) {
+    /** Writes one group of at most 32 preloaded keys. */
+    protected CompletableFuture<Void> preload(List<Map.Entry<Bytes, Bytes>> entries) {
         return CompletableFuture.allOf(
                 entries.stream()
                         .map(entry -> put(entry.getKey(), entry.getValue()))

@@ -1,12 +1,8 @@
 package io.flaredb.compare.load;
 
-import io.flaredb.bench.DataSet;
-import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.Target;
 import io.flaredb.bench.WarmUp;
-import io.flaredb.bench.load.LoadRunner;
 import io.flaredb.bytes.Bytes;
 import java.io.PrintStream;
 import java.time.Duration;
@@ -22,7 +18,7 @@ import java.util.function.DoubleSupplier;
  * prints their results.
  */
 public final class LoadClient {
-    private static final int CONTENDED_KEYS = 1;
+
     private static final Bytes PROBE = Bytes.utf8("probe");
     private static final long READY_NANOS = TimeUnit.SECONDS.toNanos(90);
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
@@ -45,12 +41,12 @@ public final class LoadClient {
     @FunctionalInterface
     public interface Connector {
         /**
-         * Returns a connected target.
+         * Returns the factory of the system's clients.
          *
          * @param addresses the servers, as {@code host:port}
          * @throws Exception on any failure, which terminates the process
          */
-        Target connect(List<String> addresses) throws Exception;
+        ClientFactory connect(List<String> addresses) throws Exception;
     }
 
     /** The body of a client process. */
@@ -77,11 +73,18 @@ public final class LoadClient {
     public static void main(String[] arguments, Connector connector) {
         runAndExit(() -> {
             LoadArguments load = LoadArguments.parse(List.of(arguments));
-            try (Target target = connector.connect(load.addresses())) {
-                awaitWrites(target);
-                run(target, load, System.out);
-            }
+            ClientFactory factory = connector.connect(load.addresses());
+            run(pipelined -> awaitWrites(factory.open(pipelined)), servers(), load, System.out);
         });
+    }
+
+    /** Returns the trial's servers, which are the other children of this process's parent. */
+    private static List<ProcessHandle> servers() {
+        ProcessHandle self = ProcessHandle.current();
+        return self.parent().stream()
+                .flatMap(ProcessHandle::children)
+                .filter(process -> !process.equals(self))
+                .toList();
     }
 
     /**
@@ -102,27 +105,31 @@ public final class LoadClient {
     /**
      * Runs the scenarios against a system that already accepts writes.
      *
+     * @param servers the processes whose CPU time is reported as the servers'
      * @param out receives one {@link ScenarioResult#toLine()} after each scenario
-     * @throws InterruptedException if the thread is interrupted
+     * @throws Exception if a client cannot be opened or the thread is interrupted
      */
-    public static void run(Target target, LoadArguments load, PrintStream out)
-            throws InterruptedException {
+    public static void run(
+            ClientFactory factory, List<ProcessHandle> servers, LoadArguments load, PrintStream out)
+            throws Exception {
         DoubleSupplier compiling = JitMonitor.ofTrial()::nextShare;
-        LoadRunner runner =
-                new LoadRunner(
-                        target,
-                        new DataSet(load.keys(), CONTENDED_KEYS, load.valueBytes(), load.seed()));
-        Duration warmedUp =
-                warmUp(load.warmUp(), length -> pass(runner, load.scenarios(), length), compiling);
-        for (Scenario scenario : load.scenarios()) {
-            LoadResult result =
-                    runner.run(
-                            options(scenario, load.settling(), load.duration()),
-                            ProgressListener.NONE);
-            out.println(
-                    ScenarioResult.of(scenario, result, warmedUp, compiling.getAsDouble())
-                            .toLine());
-            out.flush();
+        ScenarioRunner runner = new ScenarioRunner(factory, servers, load);
+        List<List<Scenario>> phases = runner.phases();
+        WarmUp bounds =
+                new WarmUp(
+                        load.warmUp().atLeast().dividedBy(phases.size()),
+                        load.warmUp().atMost().dividedBy(phases.size()));
+        Duration warmedUp = Duration.ZERO;
+        for (List<Scenario> phase : phases) {
+            warmedUp =
+                    warmedUp.plus(warmUp(bounds, length -> pass(runner, phase, length), compiling));
+            for (Scenario scenario : phase) {
+                LoadResult result = runner.run(scenario, load.settling(), load.duration());
+                out.println(
+                        ScenarioResult.of(scenario, result, warmedUp, compiling.getAsDouble())
+                                .toLine());
+                out.flush();
+            }
         }
     }
 
@@ -148,30 +155,19 @@ public final class LoadClient {
     }
 
     /** Runs every scenario, because each one exercises different code. */
-    private static void pass(LoadRunner runner, List<Scenario> scenarios, Duration length)
+    private static void pass(ScenarioRunner runner, List<Scenario> scenarios, Duration length)
             throws InterruptedException {
         for (Scenario scenario : scenarios) {
-            runner.run(
-                    options(scenario, Duration.ZERO, length.dividedBy(scenarios.size())),
-                    ProgressListener.NONE);
+            runner.run(scenario, Duration.ZERO, length.dividedBy(scenarios.size()));
         }
     }
 
-    private static LoadOptions options(Scenario scenario, Duration settling, Duration duration) {
-        return new LoadOptions(
-                scenario.workload(),
-                scenario.inFlight(),
-                scenario.perSecond(),
-                new WarmUp(settling, settling),
-                duration);
-    }
-
-    private static void awaitWrites(Target target) throws InterruptedException, TimeoutException {
+    private static Target awaitWrites(Target target) throws InterruptedException, TimeoutException {
         long deadlineNanos = System.nanoTime() + READY_NANOS;
         while (true) {
             try {
                 target.put(PROBE, PROBE).get(PROBE_SECONDS, TimeUnit.SECONDS);
-                return;
+                return target;
             } catch (ExecutionException | TimeoutException | RuntimeException e) {
                 if (System.nanoTime() - deadlineNanos >= 0) {
                     TimeoutException timeout =

@@ -1,14 +1,17 @@
 package io.flaredb.compare.load;
 
 import io.flaredb.bench.Workload;
+import java.util.Comparator;
 import java.util.Locale;
 
 /**
  * A workload at one concurrency level.
  *
- * @param inFlight the number of concurrent operations
+ * @param inFlight the number of concurrent operations of all clients together
+ * @param clients the number of clients, each with its own connection
  */
-public record Scenario(Workload workload, int inFlight) implements Comparable<Scenario> {
+public record Scenario(Workload workload, int inFlight, int clients)
+        implements Comparable<Scenario> {
     private static final int WATCH_LATENCY_RATE = 1_000;
 
     public Scenario {
@@ -16,18 +19,26 @@ public record Scenario(Workload workload, int inFlight) implements Comparable<Sc
             throw new IllegalArgumentException(
                     "in-flight is " + inFlight + "; it must be at least 1");
         }
+        if (clients < 1 || clients > inFlight) {
+            throw new IllegalArgumentException(
+                    "client count is %d; it must be between 1 and %d".formatted(clients, inFlight));
+        }
     }
 
-    /** Parses the output of {@link #toString()}, for example {@code put:64}. */
+    /**
+     * Parses the output of {@link #toString()}, for example {@code put:64} or, with 8 clients,
+     * {@code put:64:8}.
+     */
     public static Scenario parse(String text) {
-        int colon = text.indexOf(':');
-        if (colon < 0) {
+        String[] parts = text.split(":", -1);
+        if (parts.length < 2 || parts.length > 3) {
             throw new IllegalArgumentException(
-                    "scenario must have the form workload:in-flight, but is " + text);
+                    "scenario must have the form workload:in-flight[:clients], but is " + text);
         }
         return new Scenario(
-                parseWorkload(text.substring(0, colon)),
-                Integer.parseInt(text.substring(colon + 1)));
+                parseWorkload(parts[0]),
+                Integer.parseInt(parts[1]),
+                parts.length == 2 ? 1 : Integer.parseInt(parts[2]));
     }
 
     /** Parses the output of {@link #workloadName()}. */
@@ -40,6 +51,11 @@ public record Scenario(Workload workload, int inFlight) implements Comparable<Sc
         return workload.name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
+    /** Returns whether a client has several operations in flight. */
+    boolean isPipelined() {
+        return inFlight > clients;
+    }
+
     /** Returns the fixed rate of operations per second, or 0 for a closed loop. */
     int perSecond() {
         return workload == Workload.WATCH_LATENCY ? WATCH_LATENCY_RATE : 0;
@@ -47,12 +63,14 @@ public record Scenario(Workload workload, int inFlight) implements Comparable<Sc
 
     @Override
     public int compareTo(Scenario other) {
-        int byWorkload = workload.compareTo(other.workload);
-        return byWorkload != 0 ? byWorkload : Integer.compare(inFlight, other.inFlight);
+        return Comparator.comparing(Scenario::workload)
+                .thenComparingInt(Scenario::clients)
+                .thenComparingInt(Scenario::inFlight)
+                .compare(this, other);
     }
 
     @Override
     public String toString() {
-        return workloadName() + ":" + inFlight;
+        return workloadName() + ":" + inFlight + (clients == 1 ? "" : ":" + clients);
     }
 }

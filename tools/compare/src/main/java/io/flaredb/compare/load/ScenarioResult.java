@@ -12,6 +12,8 @@ import org.jspecify.annotations.Nullable;
  * @param perSecond successful operations per second
  * @param p50Micros the median latency
  * @param p99Micros the 99th percentile latency
+ * @param serverCpuMicros the servers' CPU time per operation, or null if unknown
+ * @param clientCpuMicros the load generator's CPU time per operation, or null if unknown
  * @param warmUpSeconds the length of the trial's warm-up
  * @param compilingShare the JIT compilers' share of client and server CPU time, from 0 to 1; always
  *     0 on platforms other than Linux
@@ -24,6 +26,8 @@ public record ScenarioResult(
         double perSecond,
         double p50Micros,
         double p99Micros,
+        @Nullable Double serverCpuMicros,
+        @Nullable Double clientCpuMicros,
         double warmUpSeconds,
         double compilingShare,
         long conflicts,
@@ -39,6 +43,8 @@ public record ScenarioResult(
                 result.perSecond(),
                 result.latencies().p50().toNanos() / 1e3,
                 result.latencies().p99().toNanos() / 1e3,
+                result.serverCpuMicros(),
+                result.clientCpuMicros(),
                 warmUp.toMillis() / 1e3,
                 compilingShare,
                 result.conflicts(),

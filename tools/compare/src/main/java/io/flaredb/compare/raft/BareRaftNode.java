@@ -88,7 +88,7 @@ final class BareRaftNode {
                     LoadArguments.parse(
                             List.of(arguments).subList(NODE_ARGUMENTS, arguments.length));
             awaitLeadership(group);
-            LoadClient.run(new ProposalTarget(group), load, System.out);
+            LoadClient.run(_ -> new ProposalTarget(group), List.of(), load, System.out);
         } else {
             keepTransferringLeadershipTo(peers.getFirst(), group);
         }

@@ -33,6 +33,8 @@ public final class JsonComparisonReport {
             SummaryStats perSecond,
             SummaryStats p50Micros,
             SummaryStats p99Micros,
+            @Nullable SummaryStats serverCpuMicros,
+            @Nullable SummaryStats clientCpuMicros,
             @Nullable SummaryStats ratio,
             Map<Integer, ScenarioResult> rounds) {}
 
@@ -62,6 +64,8 @@ public final class JsonComparisonReport {
                 samples.stats(system, scenario, ScenarioResult::perSecond).orElseThrow(),
                 samples.stats(system, scenario, ScenarioResult::p50Micros).orElseThrow(),
                 samples.stats(system, scenario, ScenarioResult::p99Micros).orElseThrow(),
+                samples.stats(system, scenario, ScenarioResult::serverCpuMicros).orElse(null),
+                samples.stats(system, scenario, ScenarioResult::clientCpuMicros).orElse(null),
                 samples.ratio("flaredb", system, scenario).orElse(null),
                 samples.rounds(system, scenario));
     }

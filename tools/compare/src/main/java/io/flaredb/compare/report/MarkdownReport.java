@@ -9,7 +9,8 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.function.ToDoubleFunction;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Collects the results of a comparison and formats them as Markdown, with aligned columns for
@@ -20,12 +21,15 @@ public final class MarkdownReport {
     private static final List<String> HEADER =
             List.of(
                     "workload",
+                    "clients",
                     "in flight",
                     "system",
                     "ops/s",
                     "min..max",
                     "p50 us",
                     "p99 us",
+                    "server CPU us/op",
+                    "client CPU us/op",
                     "FlareDB ratio",
                     "min..max",
                     "warm-up s",
@@ -127,12 +131,15 @@ public final class MarkdownReport {
                         : samples.ratio(FLAREDB, system, scenario);
         return List.of(
                 scenario.workloadName(),
+                Integer.toString(scenario.clients()),
                 Integer.toString(scenario.inFlight()),
                 system,
                 formatInteger(throughput.median()),
                 formatInteger(throughput.min()) + ".." + formatInteger(throughput.max()),
                 median(system, scenario, ScenarioResult::p50Micros),
                 median(system, scenario, ScenarioResult::p99Micros),
+                cpu(system, scenario, ScenarioResult::serverCpuMicros),
+                cpu(system, scenario, ScenarioResult::clientCpuMicros),
                 ratio.map(each -> formatRatio(each.median()) + "x").orElse("-"),
                 ratio.map(each -> formatRatio(each.min()) + ".." + formatRatio(each.max()))
                         .orElse("-"),
@@ -142,9 +149,16 @@ public final class MarkdownReport {
     }
 
     private String median(
-            String system, Scenario scenario, ToDoubleFunction<ScenarioResult> metric) {
+            String system, Scenario scenario, Function<ScenarioResult, @Nullable Double> metric) {
         return samples.stats(system, scenario, metric)
                 .map(each -> formatInteger(each.median()))
+                .orElse("-");
+    }
+
+    private String cpu(
+            String system, Scenario scenario, Function<ScenarioResult, @Nullable Double> metric) {
+        return samples.stats(system, scenario, metric)
+                .map(each -> String.format(Locale.ROOT, "%,.1f", each.median()))
                 .orElse("-");
     }
 
@@ -183,6 +197,6 @@ public final class MarkdownReport {
     }
 
     private static boolean isText(int column) {
-        return column == 0 || column == 2;
+        return column == 0 || column == 3;
     }
 }

@@ -8,7 +8,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.function.ToDoubleFunction;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** The results of a comparison, indexed by system, scenario and round. Not thread-safe. */
 public final class SampleTable {
@@ -41,11 +42,16 @@ public final class SampleTable {
         return bySystem.getOrDefault(system, Map.of()).getOrDefault(scenario, Map.of());
     }
 
-    /** Summarizes one metric over all rounds, or returns empty if there are no results. */
+    /** Summarizes one metric over all rounds, or returns empty if no round has it. */
     public Optional<SummaryStats> stats(
-            String system, Scenario scenario, ToDoubleFunction<ScenarioResult> metric) {
+            String system, Scenario scenario, Function<ScenarioResult, @Nullable Double> metric) {
         List<Double> values = new ArrayList<>();
-        rounds(system, scenario).values().forEach(each -> values.add(metric.applyAsDouble(each)));
+        for (ScenarioResult result : rounds(system, scenario).values()) {
+            Double value = metric.apply(result);
+            if (value != null) {
+                values.add(value);
+            }
+        }
         return values.isEmpty() ? Optional.empty() : Optional.of(SummaryStats.of(values));
     }
 

@@ -66,4 +66,9 @@ final class BareRaftSystem implements ComparedSystem {
         arguments.addAll(load.toArguments());
         return installation.java(MAIN, arguments);
     }
+
+    @Override
+    public boolean hasRemoteClients() {
+        return false;
+    }
 }

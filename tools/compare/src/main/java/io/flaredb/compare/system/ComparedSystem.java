@@ -32,6 +32,11 @@ public interface ComparedSystem {
         return Optional.empty();
     }
 
+    /** Returns whether clients connect over the network, so that there can be several. */
+    default boolean hasRemoteClients() {
+        return true;
+    }
+
     /** Returns whether the system supports the workload. */
     default boolean supports(Workload workload) {
         return switch (workload) {

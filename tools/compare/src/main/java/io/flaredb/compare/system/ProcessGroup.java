@@ -96,7 +96,7 @@ public final class ProcessGroup implements AutoCloseable {
      */
     public static void killAll() {
         shuttingDown = true;
-        RUNNING.forEach(Process::destroyForcibly);
+        RUNNING.forEach(ProcessGroup::kill);
         RUNNING.forEach(process -> process.onExit().join());
     }
 
@@ -108,11 +108,18 @@ public final class ProcessGroup implements AutoCloseable {
     /** Kills this group's processes with SIGKILL and waits for them to exit. */
     @Override
     public void close() {
-        processes.forEach(Process::destroyForcibly);
+        processes.forEach(ProcessGroup::kill);
         for (Process process : processes) {
             process.onExit().join();
             RUNNING.remove(process);
         }
         processes.clear();
+    }
+
+    /** Also kills child processes: Redis forks to rewrite its files. */
+    private static void kill(Process process) {
+        List<ProcessHandle> children = process.descendants().toList();
+        process.destroyForcibly();
+        children.forEach(ProcessHandle::destroyForcibly);
     }
 }

@@ -9,8 +9,8 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Starts Redis with an append-only file that is synced before each response. Snapshots and AOF
- * rewrites are disabled.
+ * Starts Redis with an append-only file that is synced before each response. All other settings are
+ * the defaults.
  */
 final class RedisSystem implements ComparedSystem {
     private final Installation installation;
@@ -76,11 +76,7 @@ final class RedisSystem implements ComparedSystem {
                         "--appendonly",
                         "yes",
                         "--appendfsync",
-                        "always",
-                        "--auto-aof-rewrite-percentage",
-                        "0",
-                        "--save",
-                        "");
+                        "always");
         LoopbackPorts.awaitListening(port, processes.start("redis", command, Map.of()));
         return List.of(LoopbackPorts.address(port));
     }

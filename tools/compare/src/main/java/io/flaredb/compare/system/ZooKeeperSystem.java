@@ -51,6 +51,7 @@ final class ZooKeeperSystem implements ComparedSystem {
                                     "clientPort=" + clients.get(i - 1),
                                     "clientPortAddress=127.0.0.1",
                                     "admin.enableServer=false",
+                                    "maxClientCnxns=0", // the default is 60 per IP address
                                     "tickTime=2000",
                                     "initLimit=10",
                                     "syncLimit=5"));

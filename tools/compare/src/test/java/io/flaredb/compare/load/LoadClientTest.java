@@ -6,11 +6,14 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
+import io.flaredb.bytes.Bytes;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.DoubleStream;
 import org.junit.jupiter.api.Test;
 
@@ -19,9 +22,9 @@ class LoadClientTest {
             new LoadArguments(
                     List.of("127.0.0.1:1", "127.0.0.1:2"),
                     List.of(
-                            new Scenario(Workload.GET, 1),
-                            new Scenario(Workload.PUT, 4),
-                            new Scenario(Workload.CAS, 4)),
+                            new Scenario(Workload.GET, 1, 1),
+                            new Scenario(Workload.PUT, 4, 1),
+                            new Scenario(Workload.CAS, 4, 4)),
                     Duration.ofMillis(50),
                     new WarmUp(Duration.ofMillis(20), Duration.ofMillis(30)),
                     Duration.ofMillis(10),
@@ -37,7 +40,7 @@ class LoadClientTest {
     @Test
     void roundTripsResultLine() {
         ScenarioResult result =
-                new ScenarioResult("put:64", 12_345.5, 10.25, 99, 24, 0.03, 1, 2, "why");
+                new ScenarioResult("put:64", 12_345.5, 10.25, 99, null, 7.5, 24, 0.03, 1, 2, "why");
 
         assertThat(ScenarioResult.isResult(result.toLine())).isTrue();
         assertThat(ScenarioResult.parse(result.toLine())).isEqualTo(result);
@@ -84,19 +87,19 @@ class LoadClientTest {
     }
 
     @Test
-    void preloadsKeysAndMeasuresEachScenario() throws InterruptedException {
+    void preloadsKeysAndMeasuresEachScenario() throws Exception {
         ByteArrayOutputStream printed = new ByteArrayOutputStream();
         MapTarget target = new MapTarget();
 
         try (target) {
-            LoadClient.run(target, QUICK, new PrintStream(printed, true, UTF_8));
+            LoadClient.run(_ -> target, List.of(), QUICK, new PrintStream(printed, true, UTF_8));
         }
 
         List<ScenarioResult> results =
                 printed.toString(UTF_8).lines().map(ScenarioResult::parse).toList();
         assertThat(results)
                 .extracting(ScenarioResult::scenario)
-                .containsExactly("get:1", "put:4", "cas:4");
+                .containsExactly("get:1", "put:4", "cas:4:4");
         assertThat(results)
                 .allSatisfy(result -> {
                     // At least one operation completed, possibly late.
@@ -107,5 +110,50 @@ class LoadClientTest {
         assertThat(target.raw).hasSize(QUICK.keys());
         assertThat(target.versions).hasSize(QUICK.keys());
         assertThat(target.versions.values()).anyMatch(version -> version > 1);
+    }
+
+    @Test
+    void measuresGetsBeforeTheWarmUpOfWritesIfWritesSlowReads() throws Exception {
+        ByteArrayOutputStream printed = new ByteArrayOutputStream();
+        AtomicInteger putsBeforeFirstResult = new AtomicInteger();
+        MapTarget target =
+                new MapTarget() {
+                    @Override
+                    protected boolean writesSlowLaterReads() {
+                        return true;
+                    }
+
+                    @Override
+                    public CompletableFuture<?> put(Bytes key, Bytes value) {
+                        if (printed.size() == 0) {
+                            putsBeforeFirstResult.incrementAndGet();
+                        }
+                        return super.put(key, value);
+                    }
+                };
+
+        try (target) {
+            LoadClient.run(_ -> target, List.of(), QUICK, new PrintStream(printed, true, UTF_8));
+        }
+
+        assertThat(putsBeforeFirstResult).hasValue(QUICK.keys()); // only the preload
+        assertThat(printed.toString(UTF_8)).hasLineCount(3);
+    }
+
+    @Test
+    void opensEnoughClientsForTheLargestScenario() throws Exception {
+        List<Boolean> opened = new ArrayList<>();
+        try (MapTarget target = new MapTarget()) {
+            var _ =
+                    new ScenarioRunner(
+                            pipelined -> {
+                                opened.add(pipelined);
+                                return target;
+                            },
+                            List.of(),
+                            QUICK);
+        }
+
+        assertThat(opened).containsExactly(true, false, false, false, false);
     }
 }

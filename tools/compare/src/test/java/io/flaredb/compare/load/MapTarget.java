@@ -13,7 +13,7 @@ import java.util.concurrent.Executors;
  * An in-memory target for testing the client without servers. Operations complete on a separate
  * thread.
  */
-final class MapTarget extends ComparedTarget {
+class MapTarget extends ComparedTarget {
     final Map<ByteBuffer, Bytes> raw = new ConcurrentHashMap<>();
     final Map<ByteBuffer, Long> versions = new ConcurrentHashMap<>();
     private final ExecutorService executor = Executors.newSingleThreadExecutor();

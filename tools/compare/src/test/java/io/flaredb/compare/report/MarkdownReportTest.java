@@ -13,7 +13,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class MarkdownReportTest {
-    private static final Scenario PUTS = new Scenario(Workload.PUT, 64);
+    private static final Scenario PUTS = new Scenario(Workload.PUT, 64, 8);
 
     private final MarkdownReport report =
             new MarkdownReport(List.of("2 rounds"), Map.of("redis", "gone"));
@@ -23,7 +23,8 @@ class MarkdownReportTest {
         samples.add(
                 system,
                 round,
-                new ScenarioResult(PUTS.toString(), perSecond, 100, 1_000, 48, 0.031, 0, 0, null));
+                new ScenarioResult(
+                        PUTS.toString(), perSecond, 100, 1_000, 12.5, null, 48, 0.031, 0, 0, null));
     }
 
     /** A slowdown of the whole machine in round 2 must not affect the ratio. */
@@ -58,8 +59,9 @@ class MarkdownReportTest {
 
         assertThat(report.markdown())
                 .contains("- 2 rounds", "- skipped redis: gone")
-                .containsPattern("put +\\| +64 \\| flaredb +\\| +25,000 \\| +20,000..30,000 \\|")
-                .containsPattern("put +\\| +64 \\| etcd .*\\| +2.50x \\| +2.00..3.00 \\|");
+                .containsPattern(
+                        "put +\\| +8 \\| +64 \\| flaredb +\\| +25,000 \\| +20,000..30,000 \\|")
+                .containsPattern("put +\\| +8 \\| +64 \\| etcd .*\\| +2.50x \\| +2.00..3.00 \\|");
     }
 
     @Test
@@ -75,9 +77,22 @@ class MarkdownReportTest {
                 "etcd",
                 1,
                 new ScenarioResult(
-                        "cas:1", 10, 100, 1_000, 48, 0.031, 3, 2, "StatusRuntimeException: late"));
+                        "cas:1",
+                        10,
+                        100,
+                        1_000,
+                        12.5,
+                        null,
+                        48,
+                        0.031,
+                        3,
+                        2,
+                        "StatusRuntimeException: late"));
 
-        samples.add("redis", 1, new ScenarioResult("cas:1", 10, 100, 1_000, 48, 0.031, 3, 0, null));
+        samples.add(
+                "redis",
+                1,
+                new ScenarioResult("cas:1", 10, 100, 1_000, 12.5, null, 48, 0.031, 3, 0, null));
 
         assertThat(report.markdown())
                 .contains("etcd, cas:1, round 1: 2 failures, 3 conflicts; StatusRuntimeException")
@@ -118,5 +133,12 @@ class MarkdownReportTest {
         assertThat(SummaryStats.of(List.of(4.0, 1.0, 3.0, 2.0)))
                 .isEqualTo(new SummaryStats(2.5, 1, 4));
         assertThat(SummaryStats.of(List.of(5.0, 1.0, 3.0))).isEqualTo(new SummaryStats(3, 1, 5));
+    }
+
+    @Test
+    void showsCpuTimePerOperationIfKnown() {
+        measured("flaredb", 1, 30_000);
+
+        assertThat(report.markdown()).containsPattern("1,000 \\| +12.5 \\| +- \\|");
     }
 }
