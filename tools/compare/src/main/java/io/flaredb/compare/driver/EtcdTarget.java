@@ -57,7 +57,14 @@ final class EtcdTarget extends ComparedTarget {
     /** Connects to the leader at {@code address}. */
     EtcdTarget(String address) {
         super("etcd");
-        channel = NettyChannelBuilder.forTarget(address).usePlaintext().directExecutor().build();
+        // Saves CPU time: no retry buffers, and no pings to tune the flow control window.
+        channel =
+                NettyChannelBuilder.forTarget(address)
+                        .usePlaintext()
+                        .directExecutor()
+                        .disableRetry()
+                        .flowControlWindow(NettyChannelBuilder.DEFAULT_FLOW_CONTROL_WINDOW)
+                        .build();
         kv = KVGrpc.newStub(channel);
     }
 

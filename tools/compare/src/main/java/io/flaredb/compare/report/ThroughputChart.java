@@ -113,6 +113,7 @@ public final class ThroughputChart {
             }
             chart.addSeries(label(systems.get(i)), x, y)
                     .setMarker(SeriesMarkers.NONE)
+                    .setLineColor(Color.WHITE)
                     .setLineStyle(SeriesLines.NONE)
                     .setFillColor(new Color(COLORS.get(i % COLORS.size())));
         }
