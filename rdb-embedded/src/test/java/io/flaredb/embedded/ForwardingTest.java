@@ -121,7 +121,7 @@ class ForwardingTest {
                         List.of(HostAndPort.parse(cluster.placementAddress())),
                         OPTIONS,
                         _ -> {});
-        channel = channelTo(gateway.address().toString());
+        channel = channelTo(address(viaLeader()));
     }
 
     @AfterAll
@@ -312,7 +312,7 @@ class ForwardingTest {
         kv().rawBatchPut(batch);
         kv().rawDeleteRange(DeleteRangeRequest.getDefaultInstance());
 
-        ManagedChannel other = channelTo(firstStoreAddress());
+        ManagedChannel other = channelTo(address(!viaLeader()));
         try {
             assertThat(stub(other).casIncrement(increment)).isEqualTo(first);
             stub(other).rawBatchPut(batch);
@@ -495,7 +495,6 @@ class ForwardingTest {
         }
     }
 
-    /** Returns the keys of each page. */
     @Test
     void servesLeasesWhoseIdsAndKeysAreInSeveralRegions() {
         long ttlMs = 3_600_000;
@@ -553,6 +552,7 @@ class ForwardingTest {
         }
     }
 
+    /** Returns the keys of each page. */
     private List<List<String>> scan(String start, String end, int limit, boolean reverse) {
         var request =
                 RawScanRequest.newBuilder()
@@ -632,10 +632,12 @@ class ForwardingTest {
         return value == null ? List.of() : List.of(value);
     }
 
-    private String firstStoreAddress() {
-        try (FlareDb db = FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS)) {
-            return db.cluster().stores().getFirst().address();
-        }
+    boolean viaLeader() {
+        return false;
+    }
+
+    private String address(boolean ofLeader) {
+        return ofLeader ? cluster.storeAddress() : gateway.address().toString();
     }
 
     private FlareKvBlockingStub kv() {

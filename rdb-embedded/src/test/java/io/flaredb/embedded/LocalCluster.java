@@ -53,6 +53,14 @@ final class LocalCluster implements AutoCloseable {
         return placement.address().toString();
     }
 
+    String storeAddress() {
+        return store.address().toString();
+    }
+
+    void stopPlacement() {
+        placement.close();
+    }
+
     /** Stops both and starts them again at the same addresses. */
     void restart(Runnable whileDown) {
         HostAndPort placementAddress = placement.address();
