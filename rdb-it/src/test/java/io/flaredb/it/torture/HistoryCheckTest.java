@@ -102,6 +102,7 @@ class HistoryCheckTest {
                         0,
                         0,
                         0,
+                        0,
                         0);
         assertThat(report.summary()).endsWith(" verdict=" + report.verdict());
         return report.verdict();

@@ -16,6 +16,7 @@ import io.flaredb.it.torture.workload.CoordinationWorkload;
 import io.flaredb.it.torture.workload.KeyPool;
 import io.flaredb.it.torture.workload.OperationExecutor;
 import io.flaredb.it.torture.workload.OperationStats;
+import io.flaredb.it.torture.workload.PlainGrpcWorkload;
 import io.flaredb.it.torture.workload.StaticDataSet;
 import io.flaredb.it.torture.workload.TimestampWorkload;
 import io.flaredb.it.torture.workload.Workload;
@@ -198,6 +199,8 @@ public final class Torture {
             TimestampWorkload timestamps =
                     new TimestampWorkload(
                             timestampClients(cluster), options.seed(), stats, problems);
+            PlainGrpcWorkload plainGrpc =
+                    new PlainGrpcWorkload(options, cluster.openChannels(), problems);
             FaultPlan plan = new FaultPlan(options.seed(), options.faults());
             AvailabilityAudit availability =
                     new AvailabilityAudit(
@@ -220,6 +223,7 @@ public final class Torture {
             }
             rangeChanger.stop();
             timestamps.stop();
+            long forwardedWrites = plainGrpc.stop();
             workload.stop();
             staticData.stop();
             transactions.stop();
@@ -265,7 +269,8 @@ public final class Torture {
                             countLogLines(options.report(), SNAPSHOT_INSTALLED),
                             countLogLines(options.report(), STEP_STARTED),
                             rangeChanger.splits(),
-                            rangeChanger.merges());
+                            rangeChanger.merges(),
+                            forwardedWrites);
             report.write();
             if (report.verdict() == Verdict.HOLDS) {
                 cluster.discardData();

@@ -27,7 +27,8 @@ record TortureReport(
         long snapshots,
         long steps,
         long splits,
-        long merges) {
+        long merges,
+        long forwardedWrites) {
     /** The overall verdict. */
     enum Verdict {
         /** All checks passed. */
@@ -56,7 +57,7 @@ record TortureReport(
                         + " resolved=%d"
                         + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d splits=%d merges=%d keys=%d range-deletes=%d"
                         + " watch-events=%d resyncs=%d expirations=%d locks=%d fenced-writes=%d"
-                        + " transactions=%d transfers=%d audits=%d"
+                        + " transactions=%d transfers=%d audits=%d forwarded-writes=%d"
                         + " violations=%d lost=%d doubled=%d"
                         + " reused-versions=%d repeated-timestamps=%d"
                         + " watch-mismatches=%d early-expiries=%d not-expired=%d fencing-violations=%d"
@@ -87,6 +88,7 @@ record TortureReport(
                         stats.of(OperationStats.Kind.LIST_TRANSACTION, Outcome.ACKNOWLEDGED),
                         stats.of(OperationStats.Kind.BANK_TRANSFER, Outcome.ACKNOWLEDGED),
                         stats.of(OperationStats.Kind.BANK_AUDIT, Outcome.ACKNOWLEDGED),
+                        forwardedWrites,
                         problems.count(Kind.VIOLATION),
                         problems.count(Kind.LOST),
                         problems.count(Kind.DOUBLED),

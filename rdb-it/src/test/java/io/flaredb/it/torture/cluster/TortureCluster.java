@@ -10,6 +10,10 @@ import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.torture.TortureOptions;
 import io.flaredb.it.torture.workload.KeyPool;
+import io.grpc.ChannelCredentials;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -200,6 +204,17 @@ public final class TortureCluster implements AutoCloseable {
                         + ","
                         + factory.address((node + 1) % servers.size());
         return connect(addresses, nextClientOptions(timeout).withEndpointsOnly(true));
+    }
+
+    /** Opens a gRPC channel to each node. The caller must close them. */
+    public List<ManagedChannel> openChannels() {
+        ChannelCredentials user =
+                credentials == null
+                        ? InsecureChannelCredentials.create()
+                        : credentials.userCertificate();
+        return IntStream.range(0, servers.size())
+                .mapToObj(node -> Grpc.newChannelBuilder(factory.address(node), user).build())
+                .toList();
     }
 
     /** Returns a thread-safe source of clients, each of which its user must close. */

@@ -10,6 +10,7 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
+import io.grpc.ChannelCredentials;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -79,6 +80,10 @@ public final class TortureCredentials {
         return clients++ % 2 == 0
                 ? FlareDbOptions.defaults().withTls(user.ca()).withToken(() -> token)
                 : FlareDbOptions.defaults().withTls(user.ca(), user.cert(), user.key());
+    }
+
+    ChannelCredentials userCertificate() {
+        return FlareDbOptions.defaults().withTls(user.ca(), user.cert(), user.key()).credentials();
     }
 
     /** Adds a CA, and replaces every certificate with one from that CA. */
