@@ -48,7 +48,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
 
     /** The values of {@code --busy-poll}; see {@link BusyPoll}. */
     enum Polling {
-        AUTO,
         ON,
         OFF
     }
@@ -97,14 +96,13 @@ public abstract class DaemonCommand implements Callable<Integer> {
             names = "--busy-poll",
             paramLabel = "MODE",
             order = 99,
-            defaultValue = "auto",
+            defaultValue = "off",
             converter = PollingConverter.class,
             completionCandidates = PollingConverter.class,
             description =
-                    "Whether threads poll for new work for up to 1 ms before they sleep: on, off or auto."
-                            + " Polling lowers latency but uses up to three otherwise idle CPU cores."
-                            + " auto enables it unless there is only one core or a CPU quota. Default:"
-                            + " auto.")
+                    "Whether threads poll for new work for up to 1 ms before they sleep: on or off."
+                            + " Polling lowers the median latency, but uses up to three CPU cores and raises the tail"
+                            + " latency if they are not idle. Default: off.")
     private Polling polling;
 
     @Mixin protected LogOptions logOptions;
@@ -154,7 +152,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
         if (child) {
             ParentProcessMonitor.start(environment.in());
         }
-        if (polling == Polling.ON || (polling == Polling.AUTO && BusyPoll.isAffordable())) {
+        if (polling == Polling.ON) {
             BusyPoll.allow();
         }
         try {

@@ -32,8 +32,7 @@ class HttpPortTest {
                         "--data-dir=" + directory,
                         "--addr=" + address,
                         "--join=" + address,
-                        "--http-addr=" + http,
-                        "--busy-poll=off")) {
+                        "--http-addr=" + http)) {
             await().atMost(InProcessDaemon.DEADLINE)
                     .ignoreExceptions()
                     .untilAsserted(() ->

@@ -67,8 +67,7 @@ class MetricsTest {
                                 "--data-dir=" + directory.resolve("data"),
                                 "--pd-addr=127.0.0.1:0",
                                 "--addr=127.0.0.1:0",
-                                "--http-addr=127.0.0.1:0",
-                                "--busy-poll=off"));
+                                "--http-addr=127.0.0.1:0"));
         arguments.addAll(certificates.node().flags());
         dev = InProcessDaemon.start(arguments.toArray(String[]::new));
         run("raw put key value");

@@ -275,14 +275,7 @@ class NodeCommandsTest {
 
     private String[] arguments(String name, String address, String join) {
         return new String[] {
-            "node",
-            "--data-dir",
-            path(name),
-            "--listen-addr",
-            address,
-            "--join",
-            join,
-            "--busy-poll=off"
+            "node", "--data-dir", path(name), "--listen-addr", address, "--join", join
         };
     }
 

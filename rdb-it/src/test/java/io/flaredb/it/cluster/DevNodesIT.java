@@ -92,12 +92,12 @@ class DevNodesIT {
     @Test
     @Tag("full")
     void childrenInheritOptionsAndExitWhenParentIsKilled() {
-        try (FlareProcess dev = dev("127.0.0.1:0", "--busy-poll=off")) {
+        try (FlareProcess dev = dev("127.0.0.1:0", "--busy-poll=on")) {
             dev.awaitReady();
             List<ProcessHandle> processes = processes(rows(dev));
             assertThat(processes)
                     .extracting(process -> process.info().commandLine().orElseThrow())
-                    .allMatch(line -> line.contains(" --busy-poll=off "));
+                    .allMatch(line -> line.contains(" --busy-poll=on "));
 
             dev.kill();
 

@@ -99,7 +99,6 @@ class HostNameIT {
                                 data,
                                 "--addr=" + name + ":" + storePort,
                                 "--pd=" + pdAddress,
-                                "--busy-poll=off",
                                 "--initial-replicas=3");
         FlareProcess process =
                 FlareProcess.start(command, Map.of("FLAREDB_JAVA_OPTS", hostsFileFlag()));

@@ -61,7 +61,6 @@ class ConsoleIT {
                         "--data-dir=" + directory.resolve("data"),
                         "--addr=127.0.0.1:0",
                         "--http-addr=127.0.0.1:0",
-                        "--busy-poll=off",
                         "--initial-regions=app/m,secret/boundary");
         dev =
                 FlareProcess.flaredb(

@@ -1,6 +1,5 @@
 package io.flaredb.rpc.poll;
 
-import java.nio.file.Path;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -63,14 +62,6 @@ public final class BusyPoll {
      */
     public static void allow() {
         allowed = true;
-    }
-
-    /**
-     * Returns whether this process has spare CPU for polling: more than one core, and no cgroup CPU
-     * quota that polling would consume. Reads the Linux cgroup files.
-     */
-    public static boolean isAffordable() {
-        return Runtime.getRuntime().availableProcessors() > 1 && !CpuQuota.isSet(Path.of("/"));
     }
 
     /**

@@ -55,9 +55,7 @@ final class BareRaftNode {
         Path directory = Path.of(arguments[1]);
         List<HostAndPort> addresses =
                 Pattern.compile(",").splitAsStream(arguments[2]).map(HostAndPort::parse).toList();
-        if (BusyPoll.isAffordable()) { // same default as a FlareDB server
-            BusyPoll.allow();
-        }
+        
         StorageEngine engine = StorageEngine.open(directory, StorageOptions.defaults());
         RaftHost host =
                 RaftHost.open(
