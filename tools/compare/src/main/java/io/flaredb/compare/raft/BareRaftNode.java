@@ -10,7 +10,6 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.rpc.poll.BusyPoll;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
@@ -55,7 +54,7 @@ final class BareRaftNode {
         Path directory = Path.of(arguments[1]);
         List<HostAndPort> addresses =
                 Pattern.compile(",").splitAsStream(arguments[2]).map(HostAndPort::parse).toList();
-        
+
         StorageEngine engine = StorageEngine.open(directory, StorageOptions.defaults());
         RaftHost host =
                 RaftHost.open(
