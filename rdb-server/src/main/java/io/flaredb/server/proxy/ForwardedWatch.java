@@ -37,13 +37,11 @@ import org.jspecify.annotations.Nullable;
  */
 final class ForwardedWatch implements WatchStream {
     private static final Duration START_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration RESUME_TIMEOUT = Duration.ofSeconds(ResumeTimeout.MAX_SECONDS);
     private static final long TICK_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** After this many ticks without a response, the watch sends its cursor or is suspended. */
     private static final int IDLE_TICKS = 2;
-
-    /** This store may be partitioned, so the client must be able to try another node. */
-    private static final int MAX_DISCONNECTED_TICKS = 10;
 
     /** A response ends with the event that reaches this size. */
     private static final int RESPONSE_BYTES = 256 * 1024;
@@ -63,7 +61,7 @@ final class ForwardedWatch implements WatchStream {
     private KeyRange range = KeyRange.ALL; // set by start()
     private int responseBytes;
     private @Nullable Upstream upstream; // null while suspended
-    private @Nullable WatchCursor cursor; // after the last event; null until established
+    private @Nullable WatchCursor cursor; // after the last event; null until the first response
     private @Nullable RequestFailure unsentFailure; // waits until the client has read everything
     private int idleTicks;
     private boolean ended;
@@ -126,7 +124,10 @@ final class ForwardedWatch implements WatchStream {
         Upstream started = new Upstream(options);
         upstream = started;
         started.watcher
-                .start(Deadline.after(START_TIMEOUT))
+                .start(
+                        Deadline.after(
+                                options.cursor() == null ? START_TIMEOUT : RESUME_TIMEOUT,
+                                () -> started.closed))
                 .whenComplete((_, error) -> {
                     if (error != null) {
                         started.onError(error);
@@ -138,6 +139,7 @@ final class ForwardedWatch implements WatchStream {
         Upstream closing = upstream;
         upstream = null;
         if (closing != null) {
+            closing.closed = true;
             closing.watcher.close();
         }
     }
@@ -146,9 +148,12 @@ final class ForwardedWatch implements WatchStream {
         if (ended || timer.isClosed()) {
             return;
         }
+        if (cursor == null && upstream != null) {
+            cursor = upstream.resumingFrom; // the client would abandon a silent call
+        }
         if (upstream != null
                 && upstream.disconnection != null
-                && ++upstream.disconnectedTicks >= MAX_DISCONNECTED_TICKS) {
+                && upstream.timeout.tick(proxy.resumedWatches())) {
             fail(classifier.apply(new UnavailableException(upstream.disconnection)));
         } else if (cursor != null && ++idleTicks >= IDLE_TICKS) {
             if (call.isReady()) {
@@ -247,9 +252,16 @@ final class ForwardedWatch implements WatchStream {
     private final class Upstream implements WatchConsumer {
         private final WatchConsumer.Source watcher;
         private @Nullable String disconnection; // the reason, while a region is unreachable
-        private int disconnectedTicks;
+        private ResumeTimeout timeout = new ResumeTimeout(proxy.resumedWatches());
+        private @Nullable WatchCursor resumingFrom; // null once the watcher is established
+        private volatile boolean closed;
 
         Upstream(WatchOptions options) {
+            this.resumingFrom = options.cursor();
+            this.disconnection =
+                    resumingFrom == null
+                            ? null
+                            : "the leaders of the regions have not accepted the watch; resume on another node";
             this.watcher = cluster.newWatcher(range, options, KvProxy.userOf(caller), this);
         }
 
@@ -277,6 +289,10 @@ final class ForwardedWatch implements WatchStream {
         public void onProgress(WatchCursor reached) {
             synchronized (ForwardedWatch.this) {
                 if (upstream == this) {
+                    if (resumingFrom != null) {
+                        resumingFrom = null;
+                        onReconnected();
+                    }
                     boolean isFirst = cursor == null;
                     cursor = reached;
                     if (isFirst || responseBytes > 0) {
@@ -290,7 +306,7 @@ final class ForwardedWatch implements WatchStream {
         public void onDisconnected(FlareDbException cause) {
             synchronized (ForwardedWatch.this) {
                 disconnection = cause.getMessage();
-                disconnectedTicks = 0;
+                timeout = new ResumeTimeout(proxy.resumedWatches());
             }
         }
 
@@ -298,6 +314,7 @@ final class ForwardedWatch implements WatchStream {
         public void onReconnected() {
             synchronized (ForwardedWatch.this) {
                 disconnection = null;
+                proxy.onResumed();
             }
         }
 

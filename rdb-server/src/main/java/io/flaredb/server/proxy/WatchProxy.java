@@ -52,6 +52,7 @@ public final class WatchProxy {
     private final SequencedMap<ForwardedWatch, Long> unsent = new LinkedHashMap<>(); // oldest first
     private long unsentBytes;
     private boolean closed;
+    private long resumedWatches;
 
     /** The transport of one {@code Watch} call. No method may block. */
     public interface Call {
@@ -120,6 +121,15 @@ public final class WatchProxy {
                         + usage
                         + ", which is the maximum; close unused watches, or raise --max-watches",
                 null);
+    }
+
+    synchronized void onResumed() {
+        resumedWatches++;
+    }
+
+    /** Returns how often a watch has reconnected to its regions or has resumed from a cursor. */
+    synchronized long resumedWatches() {
+        return resumedWatches;
     }
 
     synchronized void release(ForwardedWatch watch) {

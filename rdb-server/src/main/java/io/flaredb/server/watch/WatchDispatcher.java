@@ -15,10 +15,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.SequencedSet;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,7 +59,7 @@ final class WatchDispatcher {
     private final CompletableFuture<Void> drained = new CompletableFuture<>();
 
     private final Map<LeaderTenure, RegionWatchers> regions = new HashMap<>();
-    private final Set<Stream> streams = new LinkedHashSet<>();
+    private final SequencedSet<Stream> streams = new LinkedHashSet<>();
     private final SequencedSet<Stream> runnable = new LinkedHashSet<>();
     private final SequencedSet<Stream> waitingForMemory = new LinkedHashSet<>();
     private final SequencedSet<Stream> waitingForScan = new LinkedHashSet<>();
@@ -73,7 +73,7 @@ final class WatchDispatcher {
     private int scans;
     private int loads;
     private long lastTickNanos = System.nanoTime();
-    private long lastSweepNanos = lastTickNanos;
+
     private boolean closing;
 
     WatchDispatcher(
@@ -161,6 +161,7 @@ final class WatchDispatcher {
 
     private void tick() {
         long now = System.nanoTime();
+        long elapsedNanos = now - lastTickNanos;
         lastTickNanos = now;
         publishedBytes = usedBytes;
         for (RegionWatchers region : regions.values()) {
@@ -174,14 +175,12 @@ final class WatchDispatcher {
             sending.getFirst().reset();
         }
         long progressNanos = limits.progressInterval().toNanos();
-        if (now - lastSweepNanos >= progressNanos / 4) {
-            lastSweepNanos = now;
-            for (Stream stream : streams) {
-                if (now - stream.lastSentNanos >= progressNanos - progressNanos / 8) {
-                    stream.progressDue = true;
-                    runnable.add(stream);
-                }
-            }
+        Predicate<Stream> isIdle =
+                stream -> now - stream.lastSentNanos >= progressNanos - progressNanos / 8;
+        for (Stream stream :
+                ProgressSweep.next(streams, (double) elapsedNanos / progressNanos, isIdle)) {
+            stream.progressDue = true;
+            runnable.add(stream);
         }
     }
 

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.remote;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
@@ -31,11 +32,13 @@ final class RemoteWatchTransport implements WatchTransport {
 
     /**
      * The backoff grows to this fraction of the time spent so far. Thousands of watches may wait
-     * for the same store during a long outage.
+     * for the same election, and their attempts would delay it.
      */
-    private static final int BACKOFF_DIVISOR = 32;
+    private static final int BACKOFF_DIVISOR = 2;
 
-    private static final int MAX_OPENING_PER_REGION = 256;
+    private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(2);
+
+    private static final int MAX_OPENING_PER_REGION = 128;
 
     private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
             new StoreMethod<>(
@@ -90,13 +93,22 @@ final class RemoteWatchTransport implements WatchTransport {
 
     private static RuntimeException withBackoff(Throwable error, Deadline deadline) {
         if (error instanceof RetryableException failed && !failed.skipsBackoff()) {
-            long spentNanos = deadline.timeoutNanos() - deadline.remainingNanos();
+
             return new RetryableException(
                     String.valueOf(failed.getMessage()),
-                    Math.max(failed.minDelayNanos(), spentNanos / BACKOFF_DIVISOR),
+                    Math.max(failed.minDelayNanos(), backoffNanos(deadline)),
                     failed.getCause());
         }
         return new CompletionException(error);
+    }
+
+    /** Shrinks again towards the deadline, so that a new watch can use its whole timeout. */
+    private static long backoffNanos(Deadline deadline) {
+        long remainingNanos = Math.max(0, deadline.remainingNanos());
+        long spentNanos = Math.max(0, deadline.timeoutNanos() - remainingNanos);
+        long boundNanos =
+                Math.min(MAX_BACKOFF_NANOS, Math.min(spentNanos, remainingNanos) / BACKOFF_DIVISOR);
+        return new Backoff(boundNanos, boundNanos).nextDelayNanos();
     }
 
     /** Opens one stream. Attempts are not hedged, because each counts against a store's limit. */
