@@ -155,6 +155,11 @@ public final class Node implements AutoCloseable {
         return process == null ? "" : process.stderr();
     }
 
+    /** Returns the running process. */
+    public ProcessHandle handle() {
+        return running().handle();
+    }
+
     private FlareProcess running() {
         FlareProcess running = process;
         if (running == null) {
