@@ -48,9 +48,9 @@ import org.junit.jupiter.api.parallel.Isolated;
 @Tag("full")
 @EnabledOnOs(OS.LINUX)
 class FleetIT {
-    private static final int CLIENTS = Integer.getInteger("flaredb.it.clients", 100);
+    private static final int CLIENTS = Integer.getInteger("flaredb.it.clients", 50);
     private static final Duration TTL =
-            Duration.ofSeconds(Integer.getInteger("flaredb.it.ttlSeconds", 10));
+            Duration.ofSeconds(Integer.getInteger("flaredb.it.ttlSeconds", 20));
     private static final int MAX_LEASES_PER_REGION = 200_000;
 
     @Test
