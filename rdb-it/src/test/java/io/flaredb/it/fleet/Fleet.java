@@ -17,7 +17,7 @@ import java.util.stream.Collectors;
 final class Fleet implements AutoCloseable {
     enum Kind {
         GRPC(10_000, 128),
-        JAVA(2_000, 16);
+        JAVA(2_000, 4);
 
         /** Keeps a process below 20,000 file descriptors. */
         private final int clientsPerProcess;

@@ -42,6 +42,9 @@ final class FleetProgram {
                 case JAVA ->
                         Thread.startVirtualThread(() -> startJavaClient(endpoints, ttl, member));
             }
+            if (member == members.getFirst()) {
+                member.watching.join(); // loads the classes of the client and the nodes
+            }
         }
         starts.acquire(kind.concurrentStarts);
         System.out.println(READY);

@@ -229,6 +229,23 @@ public final class PdLocator {
     }
 
     /**
+     * Like {@link #refresh}, but asks only the cached leader unless it fails or reports a change.
+     */
+    public void refreshFromLeader() {
+        Server cached = leader;
+        if (cached == null) {
+            refresh();
+            return;
+        }
+        probe(cached.address(), REFRESH_TIMEOUT_NANOS)
+                .whenComplete((info, error) -> {
+                    if (!cached.info().equals(info)) {
+                        refresh();
+                    }
+                });
+    }
+
+    /**
      * Reports that a call failed, so that the next call searches for the leader.
      *
      * @param redirect see {@link PdRedirect#leaderIn}

@@ -32,6 +32,11 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     /** A call that fails after this long is treated as timed out. */
     private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
 
+    /**
+     * With thousands of clients, frequent searches are costly, above all while a member is down.
+     */
+    private static final int REFRESHES_PER_SEARCH = 12;
+
     final ChannelPool channels;
     final Timer timer;
     private final PdLocator locator;
@@ -40,19 +45,27 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
         this.channels = channels;
         this.timer = timer;
         this.locator = new PdLocator(endpoints.stream().map(HostAndPort::toString).toList(), this);
-        scheduleRefresh();
+        scheduleRefresh(1);
     }
 
     /** A client that has cached its routes sends no other request that would update the members. */
-    private void scheduleRefresh() {
+    private void scheduleRefresh(long number) {
         timer.after(
                 PdLocator.REFRESH_INTERVAL.toNanos(),
                 () -> {
                     if (!timer.isClosed() && !channels.isClosed()) {
-                        scheduleRefresh();
-                        locator.refresh();
+                        scheduleRefresh(number + 1);
+                        if (searchesAtRefresh(number)) {
+                            locator.refresh();
+                        } else {
+                            locator.refreshFromLeader();
+                        }
                     }
                 });
+    }
+
+    boolean searchesAtRefresh(long number) {
+        return number % REFRESHES_PER_SEARCH == 0;
     }
 
     public PdLocator locator() {

@@ -38,6 +38,11 @@ public final class StorePdConnection extends PdConnection implements PdChannel {
     }
 
     @Override
+    boolean searchesAtRefresh(long number) {
+        return true;
+    }
+
+    @Override
     String describeBinding(String clusterId) {
         return "this store belongs to cluster "
                 + clusterId

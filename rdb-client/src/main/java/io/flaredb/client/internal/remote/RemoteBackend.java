@@ -71,6 +71,9 @@ public final class RemoteBackend implements Backend {
      */
     private final ChannelPool coordinationChannels;
 
+    /** Route probes are frequent during a failover, and must not delay renewals. */
+    private final ChannelPool probeChannels;
+
     private final RetryLoop retry;
     private final PlacementClient placement;
     private final RemoteKvSender kv;
@@ -104,6 +107,7 @@ public final class RemoteBackend implements Backend {
         this.channels = threads.newRequestPool(identity);
         this.pdChannels = threads.newRequestPool(identity);
         this.coordinationChannels = threads.newCoordinationPool(identity);
+        this.probeChannels = threads.newProbePool(identity);
         this.retry = new RetryLoop(timer, metrics);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
@@ -140,9 +144,10 @@ public final class RemoteBackend implements Backend {
         this.timestamps = new TimestampStream(placement, timer);
         RouteSelector.install(
                 new RouteSelector.Pools(
-                        coordinationChannels,
+                        probeChannels,
                         pdChannels,
-                        List.of(coordinationChannels, pdChannels, channels, watchChannels)),
+                        List.of(coordinationChannels, pdChannels, channels, watchChannels),
+                        threads.searchPermits()),
                 addresses,
                 endpointsOnly,
                 placement::cachedClusterId,
@@ -327,6 +332,7 @@ public final class RemoteBackend implements Backend {
     public void close() {
         retry.close(); // first, so that calls that fail during shutdown are not retried
         timestamps.close();
+        probeChannels.close();
         watchChannels.close();
         pdChannels.close();
         coordinationChannels.close();

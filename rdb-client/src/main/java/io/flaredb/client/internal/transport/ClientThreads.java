@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -14,6 +15,12 @@ import org.jspecify.annotations.Nullable;
  * reference is closed. Thread-safe.
  */
 public final class ClientThreads implements AutoCloseable {
+    /**
+     * A search opens up to nine connections, so those of many clients would overload the remaining
+     * nodes.
+     */
+    private static final int MAX_RECENT_SEARCHES = 32;
+
     private static final Map<Object, Group> GROUPS = new HashMap<>(); // guarded by itself
 
     private final Object key;
@@ -25,7 +32,9 @@ public final class ClientThreads implements AutoCloseable {
         final EventLoopGroup requests = ChannelPool.newLoops(ChannelPool.LOOPS);
         final EventLoopGroup watches = ChannelPool.newLoops(ChannelPool.LOOPS);
         final EventLoopGroup coordination = ChannelPool.newLoops(1);
+        final EventLoopGroup probes = ChannelPool.newLoops(1);
         final Map<String, Timer> timers = new HashMap<>();
+        final Semaphore searchPermits = new Semaphore(MAX_RECENT_SEARCHES);
         int references;
     }
 
@@ -72,13 +81,24 @@ public final class ClientThreads implements AutoCloseable {
         return new ChannelPool(identity, group.coordination);
     }
 
+    public ChannelPool newProbePool(ClientIdentity identity) {
+        return new ChannelPool(identity, group.probes);
+    }
+
+    /**
+     * Returns the permits that limit the searches of every {@link RouteSelector} on these threads.
+     */
+    public Semaphore searchPermits() {
+        return group.searchPermits;
+    }
+
     /** Releases the reference. Close the pools first. Idempotent. */
     @Override
     public void close() {
         synchronized (GROUPS) {
             if (!closed && --group.references == 0) {
                 GROUPS.remove(key);
-                List.of(group.requests, group.watches, group.coordination)
+                List.of(group.requests, group.watches, group.coordination, group.probes)
                         .forEach(ChannelPool::stopLoops);
                 group.timers.values().forEach(Timer::close);
             }

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -64,6 +65,7 @@ public final class RouteSelector {
     private final List<ChannelPool> pools;
     private final ChannelPool probePool;
     private final ChannelPool relayPool;
+    private final Semaphore searchPermits;
     private final LongSupplier clusterId;
 
     // The lock of this object guards the following fields and the state of the routes. A pool must
@@ -93,9 +95,15 @@ public final class RouteSelector {
      *
      * @param probes runs the probes; the application must not be able to block its threads
      * @param relays has the connections that probes reuse; they must carry no bulk data
-     * @param all includes the other two
+     * @param all the pools whose connections follow the routes, including {@code relays}
+     * @param searchPermits a search holds one for its maximum duration, and is skipped if there is
+     *     none
      */
-    public record Pools(ChannelPool probes, ChannelPool relays, List<ChannelPool> all) {}
+    public record Pools(
+            ChannelPool probes,
+            ChannelPool relays,
+            List<ChannelPool> all,
+            Semaphore searchPermits) {}
 
     private RouteSelector(
             Pools pools,
@@ -107,6 +115,7 @@ public final class RouteSelector {
         this.pools = pools.all();
         this.probePool = pools.probes();
         this.relayPool = pools.relays();
+        this.searchPermits = pools.searchPermits();
         this.endpoints = endpoints;
         this.endpointsOnly = endpointsOnly;
         this.clusterId = clusterId;
@@ -220,11 +229,16 @@ public final class RouteSelector {
                         .filter(relay -> !relay.address().equals(route.relay))
                         .limit(RELAYS_PER_SEARCH)
                         .toList();
-        if (!candidates.isEmpty()) {
+        if (!candidates.isEmpty() && searchPermits.tryAcquire()) {
             Search search = new Search(route, candidates);
             route.search = search.ended;
             // This also runs if the client closes.
-            timer.after(route.headStart.nanos() + SEARCH_NANOS, () -> search.end(false));
+            timer.after(
+                    route.headStart.nanos() + SEARCH_NANOS,
+                    () -> {
+                        searchPermits.release();
+                        search.end(false);
+                    });
             after(0, search::start);
         }
     }

@@ -16,6 +16,7 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -79,7 +80,8 @@ class ChannelPoolTest {
         try (Timer timer = new Timer("test");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
             RouteSelector.install(
-                    new RouteSelector.Pools(channels, channels, List.of(channels)),
+                    new RouteSelector.Pools(
+                            channels, channels, List.of(channels), new Semaphore(1)),
                     List.of(new HostAndPort("127.0.0.1", relay.getPort())),
                     /* endpointsOnly= */ true,
                     () -> 0,
