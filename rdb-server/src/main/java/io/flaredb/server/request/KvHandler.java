@@ -315,7 +315,8 @@ public final class KvHandler {
 
             @Override
             public CompletableFuture<R> start(@Nullable RequestId assignedId) {
-                var responder = new LocalResponder<R>(new CompletableFuture<>());
+                var responder =
+                        new LocalResponder<R>(request.method().kind(), new CompletableFuture<>());
                 executeInRegion(
                         target,
                         assignedId == null ? operation : operation.withId(assignedId),
@@ -326,7 +327,8 @@ public final class KvHandler {
     }
 
     /** Reports an outcome as {@link ClusterClient.LocalAttempt#start} specifies. */
-    private record LocalResponder<R>(CompletableFuture<R> outcome) implements Responder<R> {
+    private record LocalResponder<R>(KvMethod.Kind kind, CompletableFuture<R> outcome)
+            implements Responder<R> {
         @Override
         public void respond(R response) {
             outcome.complete(response);
@@ -334,18 +336,21 @@ public final class KvHandler {
 
         @Override
         public void fail(RequestFailure failure) {
-            outcome.completeExceptionally(
+            boolean isFinal =
                     switch (failure.code()) {
                         case INVALID_ARGUMENT,
                                 UNAUTHENTICATED,
                                 PERMISSION_DENIED,
-                                FAILED_PRECONDITION,
-                                DATA_LOSS ->
-                                Objects.requireNonNull(failure.cause());
-                        default ->
-                                new OutcomeUnknownException(
-                                        failure.message(), failure.cause(), null);
-                    });
+                                FAILED_PRECONDITION ->
+                                true;
+                        case DATA_LOSS -> kind == KvMethod.Kind.READ;
+                        default -> false;
+                    };
+            outcome.completeExceptionally(
+                    isFinal
+                            ? Objects.requireNonNull(failure.cause())
+                            : new OutcomeUnknownException(
+                                    failure.message(), failure.cause(), null));
         }
     }
 }

@@ -13,7 +13,6 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -23,14 +22,6 @@ import org.jspecify.annotations.Nullable;
  * has its own state.
  */
 final class RetryState {
-    /**
-     * The assumed minimum bandwidth. On a slow link, hedging a large request early would only
-     * double the traffic.
-     */
-    private static final long SLOW_BYTES_PER_SECOND = 1 << 20;
-
-    // the transfer allowance extends the hedge delay to at most half the timeout
-    private static final int MAX_HEDGE_DELAY_DIVISOR = 2;
 
     private final Deadline deadline;
     private final Function<SessionExpiredException, RuntimeException> sessionExpiryHandler;
@@ -101,11 +92,7 @@ final class RetryState {
      * @param bytes the amount of data that must be sent in that time
      */
     long attemptTimeoutNanos(long bytes) {
-        long nanos = AttemptTimeouts.nanos(deadline, timedOutAttempts);
-        long sendingNanos = TimeUnit.SECONDS.toNanos(bytes) / SLOW_BYTES_PER_SECOND;
-        return Math.max(
-                nanos,
-                Math.min(nanos + sendingNanos, deadline.timeoutNanos() / MAX_HEDGE_DELAY_DIVISOR));
+        return AttemptTimeouts.nanos(deadline, timedOutAttempts, bytes);
     }
 
     /** Returns whether the timeout is too short to try a second store. */

@@ -17,6 +17,14 @@ public final class AttemptTimeouts {
 
     private static final int WAN_ATTEMPTS_PER_TIMEOUT = 4;
 
+    /**
+     * The assumed minimum bandwidth. On a slow link, hedging a large request early would only
+     * double the traffic.
+     */
+    private static final long SLOW_BYTES_PER_SECOND = 1 << 20;
+
+    private static final int MAX_HEDGE_DELAY_DIVISOR = 2;
+
     private AttemptTimeouts() {}
 
     /**
@@ -33,5 +41,17 @@ public final class AttemptTimeouts {
                         Math.min(MAX_INITIAL_NANOS, timeoutNanos / ATTEMPTS_PER_TIMEOUT),
                         Math.min(WAN_NANOS, timeoutNanos / WAN_ATTEMPTS_PER_TIMEOUT));
         return Math.max(MIN_NANOS, initial << Math.min(timedOutAttempts, MAX_DOUBLINGS));
+    }
+
+    /**
+     * Adds the time to send some data, which extends the result to at most half of the operation's
+     * timeout.
+     */
+    public static long nanos(Deadline deadline, int timedOutAttempts, long bytes) {
+        long nanos = nanos(deadline, timedOutAttempts);
+        long sendingNanos = TimeUnit.SECONDS.toNanos(bytes) / SLOW_BYTES_PER_SECOND;
+        return Math.max(
+                nanos,
+                Math.min(nanos + sendingNanos, deadline.timeoutNanos() / MAX_HEDGE_DELAY_DIVISOR));
     }
 }

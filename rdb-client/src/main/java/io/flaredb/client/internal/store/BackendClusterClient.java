@@ -114,8 +114,10 @@ public final class BackendClusterClient implements ClusterClient {
                         method,
                         request,
                         ticket,
-                        retry -> send(method, retry, user, limit, deadline))
-                .start(attempt, timer, deadline);
+                        retry -> send(method, retry, user, limit, deadline),
+                        timer,
+                        deadline)
+                .start(attempt);
     }
 
     @Override

@@ -132,7 +132,7 @@ public interface ClusterClient extends AutoCloseable {
          * @param assignedId the request ID for a write that has none; otherwise null
          * @return a response, which may have a region error. {@link
          *     io.flaredb.client.OutcomeUnknownException} causes a retry, and any other failure is
-         *     final.
+         *     final and had no effect.
          */
         CompletableFuture<R> start(@Nullable RequestId assignedId);
     }

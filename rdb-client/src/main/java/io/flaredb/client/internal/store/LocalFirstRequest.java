@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.store;
 
+import com.google.protobuf.MessageLite;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.AttemptTimeouts;
@@ -25,7 +26,10 @@ final class LocalFirstRequest<Q, R> {
     private final Q request;
     private final @Nullable RequestTicket ticket;
     private final Function<Q, CompletableFuture<R>> network;
+    private final Timer timer;
+    private final Deadline deadline;
     private final CompletableFuture<R> result = new CompletableFuture<>();
+    private final CompletableFuture<@Nullable Void> localHandled = new CompletableFuture<>();
 
     /** Whether the local attempt has completed or timed out. */
     private final AtomicBoolean ended = new AtomicBoolean();
@@ -43,26 +47,23 @@ final class LocalFirstRequest<Q, R> {
             KvMethod<Q, R> method,
             Q request,
             @Nullable RequestTicket ticket,
-            Function<Q, CompletableFuture<R>> network) {
+            Function<Q, CompletableFuture<R>> network,
+            Timer timer,
+            Deadline deadline) {
         this.method = method;
         this.request = request;
         this.ticket = ticket;
         this.network = network;
+        this.timer = timer;
+        this.deadline = deadline;
     }
 
-    CompletableFuture<R> start(
-            ClusterClient.LocalAttempt<R> attempt, Timer timer, Deadline deadline) {
+    CompletableFuture<R> start(ClusterClient.LocalAttempt<R> attempt) {
         CompletableFuture<R> local =
                 Futures.started(() -> attempt.start(ticket == null ? null : ticket.id()));
         // A leader that is cut off from its followers may never respond.
         Runnable cancelTimeout =
-                local.isDone()
-                        ? () -> {}
-                        : timer.after(
-                                Math.min(
-                                        deadline.remainingNanos(),
-                                        AttemptTimeouts.nanos(deadline, 0)),
-                                this::fallBack);
+                local.isDone() ? () -> {} : timer.after(attemptTimeoutNanos(), this::fallBack);
         local.whenComplete((response, error) -> {
             cancelTimeout.run();
             if (error == null) {
@@ -70,8 +71,14 @@ final class LocalFirstRequest<Q, R> {
             } else {
                 onLocalFailure(Futures.unwrap(error));
             }
+            localHandled.complete(null);
         });
         return result;
+    }
+
+    private long attemptTimeoutNanos() {
+        int bytes = ((MessageLite) request).getSerializedSize();
+        return Math.min(deadline.remainingNanos(), AttemptTimeouts.nanos(deadline, 0, bytes));
     }
 
     private void onLocalResponse(R response) {
@@ -91,7 +98,10 @@ final class LocalFirstRequest<Q, R> {
     private void onLocalFailure(Throwable cause) {
         if (cause instanceof OutcomeUnknownException) {
             fallBack();
-        } else if (ended.compareAndSet(false, true)) {
+            return;
+        }
+        rejected = true;
+        if (ended.compareAndSet(false, true)) {
             fail(cause);
         }
     }
@@ -109,9 +119,15 @@ final class LocalFirstRequest<Q, R> {
                     if (error == null) {
                         succeed(response);
                     } else {
-                        fail(failureOfBothAttempts(Futures.unwrap(error)));
+                        failAfterLocalAttempt(Futures.unwrap(error));
                     }
                 });
+    }
+
+    /** A slow local attempt may still succeed until the deadline. */
+    private void failAfterLocalAttempt(Throwable cause) {
+        Runnable failure = () -> fail(failureOfBothAttempts(cause));
+        localHandled.thenRun(timer.after(deadline.remainingNanos(), failure)).thenRun(failure);
     }
 
     private Throwable failureOfBothAttempts(Throwable fallbackFailure) {

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.transport;
 
+import com.google.common.collect.Iterables;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
@@ -25,7 +26,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
@@ -80,6 +83,11 @@ public final class ChannelPool implements AutoCloseable {
 
     private final EventLoopGroup loops;
     private final boolean ownsLoops;
+
+    /** With the group's own counter, the same pool of every client could get the same loop. */
+    private final AtomicInteger loopCounter =
+            new AtomicInteger(ThreadLocalRandom.current().nextInt());
+
     private final ConcurrentMap<HostAndPort, Connection> connections = new ConcurrentHashMap<>();
     private final Set<Connection> draining = ConcurrentHashMap.newKeySet();
     private final ClientIdentity identity;
@@ -231,10 +239,16 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
+    private EventLoop nextLoop() {
+        return (EventLoop)
+                Iterables.get(
+                        loops, Math.floorMod(loopCounter.getAndIncrement(), Iterables.size(loops)));
+    }
+
     private Connection open(HostAndPort address) {
         RouteSelector selector = routes;
         HostAndPort relay = selector == null ? null : selector.relayOf(address);
-        Connection connection = open(address, loops.next(), relay, null);
+        Connection connection = open(address, nextLoop(), relay, null);
         if (selector != null) {
             new RouteMonitor(selector, address, connection.channel(), relay == null).observe();
         }
@@ -332,7 +346,7 @@ public final class ChannelPool implements AutoCloseable {
             HostAndPort address,
             @Nullable HostAndPort relay,
             io.grpc.@Nullable Channel relayChannel) {
-        Connection connection = open(address, loops.next(), relay, relayChannel);
+        Connection connection = open(address, nextLoop(), relay, relayChannel);
         draining.add(connection);
         if (closed) {
             connection.channel().shutdownNow();
@@ -417,7 +431,7 @@ public final class ChannelPool implements AutoCloseable {
     public CallFailedException explain(HostAndPort address, CallFailedException failed) {
         RouteSelector selector = routes;
         if (selector != null && failed.isHandshakeFailure()) {
-            selector.suspect(address);
+            selector.search(address);
             if (selector.isUndecided(address)) {
                 return new CallFailedException(Status.UNAVAILABLE, false, failed.describe());
             }
@@ -499,7 +513,9 @@ public final class ChannelPool implements AutoCloseable {
         closed = true;
         connections.values().forEach(connection -> connection.channel().shutdownNow());
         draining.forEach(connection -> connection.channel().shutdownNow());
-        Deadline deadline = Deadline.after(CLOSE_TIMEOUT);
+        // An event loop cannot wait for itself, and may serve other clients.
+        boolean isOnLoop = Iterables.any(loops, loop -> loop.inEventLoop());
+        Deadline deadline = Deadline.after(isOnLoop ? Duration.ZERO : CLOSE_TIMEOUT);
         try {
             for (Connection connection : connections.values()) {
                 connection

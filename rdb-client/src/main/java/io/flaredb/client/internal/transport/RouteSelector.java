@@ -96,8 +96,8 @@ public final class RouteSelector {
      * @param probes runs the probes; the application must not be able to block its threads
      * @param relays has the connections that probes reuse; they must carry no bulk data
      * @param all the pools whose connections follow the routes, including {@code relays}
-     * @param searchPermits a search holds one for its maximum duration, and is skipped if there is
-     *     none
+     * @param searchPermits limits the searches that no caller waits for. One that fails keeps its
+     *     permit for a while.
      */
     public record Pools(
             ChannelPool probes,
@@ -129,7 +129,7 @@ public final class RouteSelector {
      * @param endpointsOnly whether the endpoints must relay the connections to all other addresses
      * @param clusterId returns 0 while the cluster is unknown
      */
-    public static void install(
+    public static RouteSelector install(
             Pools pools,
             List<HostAndPort> endpoints,
             boolean endpointsOnly,
@@ -139,6 +139,7 @@ public final class RouteSelector {
         RouteSelector selector =
                 new RouteSelector(pools, endpoints, endpointsOnly, clusterId, metrics, timer);
         pools.all().forEach(pool -> pool.routeWith(selector));
+        return selector;
     }
 
     /** Returns the relay for a new connection to a server, or null for the direct route. */
@@ -217,8 +218,15 @@ public final class RouteSelector {
         return expected == 0 || expected == response.getClusterId();
     }
 
-    /** Starts a search, unless one is running or has just ended, or there is no other route. */
-    synchronized void suspect(HostAndPort address) {
+    /**
+     * Starts a search, unless one is running or has just ended, or there is no other route or no
+     * permit.
+     */
+    void suspect(HostAndPort address) {
+        startSearch(address, searchPermits);
+    }
+
+    private synchronized void startSearch(HostAndPort address, Semaphore permits) {
         ServerRoute route = route(address);
         if (!route.search.isDone() || System.nanoTime() - route.nextSearchNanos < 0) {
             return;
@@ -229,23 +237,27 @@ public final class RouteSelector {
                         .filter(relay -> !relay.address().equals(route.relay))
                         .limit(RELAYS_PER_SEARCH)
                         .toList();
-        if (!candidates.isEmpty() && searchPermits.tryAcquire()) {
+        if (!candidates.isEmpty() && permits.tryAcquire()) {
             Search search = new Search(route, candidates);
             route.search = search.ended;
+            search.settled.thenRun(permits::release);
             // This also runs if the client closes.
             timer.after(
                     route.headStart.nanos() + SEARCH_NANOS,
                     () -> {
-                        searchPermits.release();
+                        search.settled.complete(null);
                         search.end(false);
                     });
             after(0, search::start);
         }
     }
 
-    /** Like {@link #suspect}. The future reports after the search whether the server is relayed. */
+    /**
+     * Like {@link #suspect}, but needs no permit. The future reports after the search whether the
+     * server is relayed.
+     */
     synchronized CompletableFuture<Boolean> search(HostAndPort address) {
-        suspect(address);
+        startSearch(address, new Semaphore(1));
         ServerRoute route = route(address);
         return route.search.thenApply(ended -> route.relay != null);
     }
@@ -349,6 +361,10 @@ public final class RouteSelector {
     /** One race between the present route to a server and some relays. */
     private final class Search {
         private final CompletableFuture<Void> ended = new CompletableFuture<>();
+
+        /** Completes on success or at the timeout. */
+        private final CompletableFuture<Void> settled = new CompletableFuture<>();
+
         private final ServerRoute route;
         private final @Nullable HostAndPort present;
         private final List<Relay> candidates;
@@ -429,6 +445,9 @@ public final class RouteSelector {
         }
 
         void end(boolean found) {
+            if (found) {
+                settled.complete(null);
+            }
             if (ended.isDone()) {
                 return;
             }

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.store;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.session.RegionSessions;
@@ -60,8 +61,10 @@ class LocalFirstRequestTest {
                         request -> {
                             networkId.complete(request.getRequestId());
                             return network;
-                        })
-                .start(attempt, timer, Deadline.after(Duration.ofMillis(1)));
+                        },
+                        timer,
+                        Deadline.after(Duration.ofMillis(1)))
+                .start(attempt);
     }
 
     @AfterEach
@@ -136,6 +139,28 @@ class LocalFirstRequestTest {
 
         assertThatThrownBy(result::join).hasCauseInstanceOf(IllegalArgumentException.class);
         assertThat(networkId).isNotDone();
+    }
+
+    @Test
+    void lateDenialMeansNoEffect() {
+        timeOut();
+        local.completeExceptionally(new IllegalArgumentException("invalid"));
+        network.completeExceptionally(new InvalidRequestException("invalid"));
+
+        assertThatThrownBy(result::join).hasCauseInstanceOf(InvalidRequestException.class);
+    }
+
+    @Test
+    void slowAttemptCanSucceedAfterTheFallbackHasFailed() {
+        timeOut();
+        timer.after(
+                0,
+                () -> { // the deadline cannot expire in between on this thread
+                    network.completeExceptionally(new UnavailableException("no leader"));
+                    local.complete(WRITTEN);
+                });
+
+        assertThat(result.join()).isEqualTo(WRITTEN);
     }
 
     private void timeOut() {

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.grpc.Attributes;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -16,6 +17,7 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
@@ -104,6 +106,36 @@ class ChannelPoolTest {
                     .isGreaterThan(Duration.ofSeconds(1));
         } finally {
             relay.shutdownNow();
+        }
+    }
+
+    @Test
+    void skipsOnlyBackgroundSearchesWithoutAPermit() {
+        CompletableFuture<Boolean> resume = new CompletableFuture<>();
+        try (Timer timer = new Timer("test");
+                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            timer.after(0, resume::join); // no search can end
+            RouteSelector routes =
+                    RouteSelector.install(
+                            new RouteSelector.Pools(
+                                    channels, channels, List.of(channels), new Semaphore(1)),
+                            List.of(PRESENT),
+                            /* endpointsOnly= */ false,
+                            () -> 0,
+                            ClientMetrics.NONE,
+                            timer);
+            routes.addRelay(PRESENT, CheckRouteResponse.getDefaultInstance());
+            HostAndPort first = new HostAndPort("127.0.0.2", 1);
+            HostAndPort second = new HostAndPort("127.0.0.3", 1);
+
+            routes.suspect(first);
+            routes.suspect(second);
+
+            assertThat(routes.isUndecided(first)).isTrue();
+            assertThat(routes.isUndecided(second)).isFalse();
+            assertThat(routes.search(second)).isNotDone();
+        } finally {
+            resume.complete(true);
         }
     }
 }
