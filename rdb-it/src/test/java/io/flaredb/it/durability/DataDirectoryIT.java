@@ -37,6 +37,7 @@ import org.rocksdb.RocksDBException;
  * Tests that a process rejects an unusable data directory: it prints a one-line error, exits and
  * leaves the data intact.
  */
+@Tag("full")
 class DataDirectoryIT {
     @SuppressWarnings("NullAway.Init")
     private static SingleNodeCluster cluster;
@@ -95,7 +96,6 @@ class DataDirectoryIT {
     }
 
     @Test
-    @Tag("full")
     void rejectsDirectoryOfAnotherCluster() {
         try (FlareProcess otherPd = pd(directory)) {
             ReadyLine other = otherPd.awaitReady();
@@ -164,7 +164,6 @@ class DataDirectoryIT {
     }
 
     @Test
-    @Tag("full")
     void rejectsDirectoryOfTheOtherRole() {
         cluster.killServer();
         assertRejected(pd(cluster.serverData()), "belongs to a store", cluster.serverData());

@@ -24,6 +24,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Runs applications that embed a store and checks that their JVMs are unaffected. */
+@Tag("full")
 class HostApplicationIT {
     private static final Path HOSTS = Installation.root().resolve("rdb-it/src/test/hosts");
 
@@ -45,7 +46,6 @@ class HostApplicationIT {
 
     @ParameterizedTest
     @EnumSource
-    @Tag("full")
     void log4jAsyncLoggersWork(ClassPathOrder order) throws IOException {
         ProcessResult host =
                 run(
@@ -60,7 +60,6 @@ class HostApplicationIT {
 
     @ParameterizedTest
     @EnumSource
-    @Tag("full")
     void hostKeepsItsOwnJRaft(ClassPathOrder order) throws IOException {
         ProcessResult host = run("-cp", withHostLibraries(order), source("JRaftHost"));
 
@@ -71,7 +70,6 @@ class HostApplicationIT {
     }
 
     @Test
-    @Tag("full")
     void flightRecorderTakesSamplesAndNoFilesAppear() throws IOException {
         ProcessResult host = run("-cp", flareDbJars(), source("FlightRecorderHost"));
 
@@ -80,7 +78,6 @@ class HostApplicationIT {
     }
 
     @Test
-    @Tag("full")
     void systemPropertiesAreUnchanged() throws IOException {
         ProcessResult host = run("-cp", flareDbJars(), source("SystemPropertiesHost"));
 
@@ -89,7 +86,6 @@ class HostApplicationIT {
     }
 
     @Test
-    @Tag("full")
     void startsWhenProtobufRejectsVulnerableGeneratedCode() throws IOException {
         run(
                 "-cp",
