@@ -159,7 +159,8 @@ final class LocalFirstRequest<Q, R> {
     }
 
     /**
-     * Nobody can resolve an assigned ID, and the region rejects a late attempt with a released one.
+     * No caller can resolve an assigned ID, and the region rejects a late attempt with a released
+     * one.
      */
     private void releaseTicket() {
         if (ticket != null) {

@@ -19,7 +19,7 @@ import org.apache.zookeeper.ZooKeeper;
 
 /**
  * The benchmark driver for ZooKeeper, using the asynchronous API on one session. Each key is a
- * znode under {@code /r} (raw) or {@code /v} (CAS). The library starts two threads per session and
+ * znode under {@code /r} (raw) or {@code /v} (CAS). The client starts two threads per session and
  * cannot share them.
  *
  * <p>The session's server serves reads from its local state, so with several servers they are
