@@ -76,7 +76,7 @@ class LocalFirstRequestTest {
     @Test
     void localSuccessSendsNothingAndReleasesTheId() {
         local.complete(WRITTEN);
-        timer.close();
+        close(); // would run a timeout that is still pending
 
         assertThat(result).isCompletedWithValue(WRITTEN);
         assertThat(networkId).isNotDone();

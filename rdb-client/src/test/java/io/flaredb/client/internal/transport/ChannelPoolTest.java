@@ -131,11 +131,13 @@ class ChannelPoolTest {
             routes.suspect(first);
             routes.suspect(second);
 
-            assertThat(routes.isUndecided(first)).isTrue();
-            assertThat(routes.isUndecided(second)).isFalse();
-            assertThat(routes.search(second)).isNotDone();
-        } finally {
-            resume.complete(true);
+            try {
+                assertThat(routes.isUndecided(first)).isTrue();
+                assertThat(routes.isUndecided(second)).isFalse();
+                assertThat(routes.search(second)).isNotDone();
+            } finally {
+                resume.complete(true); // closing the timer may run the blocking action
+            }
         }
     }
 }
