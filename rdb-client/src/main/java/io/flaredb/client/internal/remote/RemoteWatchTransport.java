@@ -93,7 +93,6 @@ final class RemoteWatchTransport implements WatchTransport {
 
     private static RuntimeException withBackoff(Throwable error, Deadline deadline) {
         if (error instanceof RetryableException failed && !failed.skipsBackoff()) {
-
             return new RetryableException(
                     String.valueOf(failed.getMessage()),
                     Math.max(failed.minDelayNanos(), backoffNanos(deadline)),
