@@ -148,14 +148,14 @@ final class ForwardedWatch implements WatchStream {
         if (ended || timer.isClosed()) {
             return;
         }
-        if (cursor == null && upstream != null) {
-            cursor = upstream.resumingFrom; // the client would abandon a silent call
-        }
+        // The client would abandon a silent call, so a watch that is resuming repeats its cursor.
+        WatchCursor known = cursor == null && upstream != null ? upstream.resumingFrom : cursor;
         if (upstream != null
                 && upstream.disconnection != null
                 && upstream.timeout.tick(proxy.resumedWatches())) {
             fail(classifier.apply(new UnavailableException(upstream.disconnection)));
-        } else if (cursor != null && ++idleTicks >= IDLE_TICKS) {
+        } else if (known != null && ++idleTicks >= IDLE_TICKS) {
+            cursor = known;
             if (call.isReady()) {
                 onReady(); // gRPC's own notification may still be queued
                 send();
