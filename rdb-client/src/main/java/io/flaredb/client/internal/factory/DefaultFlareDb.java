@@ -100,7 +100,8 @@ public final class DefaultFlareDb implements FlareDb {
         if (problem != null) {
             throw new RequestRejectedException(problem);
         }
-        ClientThreads threads = ClientThreads.shared(options.executor(), options.token());
+        ClientThreads threads =
+                ClientThreads.shared(options.executor(), options.credentials(), options.token());
         try {
             return open(
                     "flaredb-client-timer",

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.transport;
 
 import io.flaredb.net.flow.Timer;
+import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.HashMap;
 import java.util.List;
@@ -39,7 +40,8 @@ public final class ClientThreads implements AutoCloseable {
     }
 
     /** The application's code that can block the threads. */
-    private record SharingKey(Executor executor, @Nullable Supplier<String> token) {}
+    private record SharingKey(
+            Executor executor, ChannelCredentials credentials, @Nullable Supplier<String> token) {}
 
     private ClientThreads(Object key) {
         this.key = key;
@@ -50,11 +52,12 @@ public final class ClientThreads implements AutoCloseable {
     }
 
     /**
-     * Returns the threads of all clients with this executor and token supplier. Neither can
-     * therefore block a client that does not use it.
+     * Returns the threads of all clients with this executor, these credentials and this token
+     * supplier. None of them can therefore block a client that does not use it.
      */
-    public static ClientThreads shared(Executor executor, @Nullable Supplier<String> token) {
-        return new ClientThreads(new SharingKey(executor, token));
+    public static ClientThreads shared(
+            Executor executor, ChannelCredentials credentials, @Nullable Supplier<String> token) {
+        return new ClientThreads(new SharingKey(executor, credentials, token));
     }
 
     /** Returns threads that no other client uses. */
