@@ -205,7 +205,9 @@ class WatchRpcTest {
     }
 
     private void assertFails(WatchRequest request, String message) {
-        assertThatThrownBy(() -> watch(request)).hasMessageStartingWith(message);
+        // A slow rejection of a cursor follows responses that repeat the cursor.
+        assertThatThrownBy(() -> watch(request).forEachRemaining(_ -> {}))
+                .hasMessageStartingWith(message);
     }
 
     @Test
