@@ -1,5 +1,6 @@
 package io.flaredb.rpc;
 
+import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
@@ -319,7 +320,7 @@ final class ConnectionLimiter {
                                             + " maximum is %d; close unused clients or raise"
                                             + " --max-connections")
                                     .formatted(count(State.CLIENT), limits.clients())),
-                    new Metadata());
+                    ConnectionRejection.trailers());
             connection.channel.close(); // graceful, so the client receives the status
             return new ServerCall.Listener<>() {};
         }

@@ -134,6 +134,8 @@ class FleetIT {
             FlareDb admin =
                     cluster.client(FlareDbOptions.defaults().withTimeout(FlareProcess.DEADLINE));
             assertThat(admin.cas().get(FleetMember.KEY)).isEmpty(); // connects for the later put
+            FlareDb partlyConnected = cluster.client();
+            partlyConnected.cluster().regions(); // connects only to the PD
             fleet.start(Fleet.Kind.GRPC, clients, cluster.endpoints(), TTL);
 
             LeaseId last = grantLeases(admin, MAX_LEASES_PER_REGION - clients);
@@ -158,6 +160,9 @@ class FleetIT {
             }
             assertThat(rejections.getFirst()).startsWith("FAILED_PRECONDITION: too many watches");
             assertThat(rejections.getLast()).startsWith("RESOURCE_EXHAUSTED: too many connections");
+            assertThatThrownBy(() -> partlyConnected.raw().put(FleetMember.KEY, Bytes.EMPTY))
+                    .isInstanceOf(UnavailableException.class)
+                    .hasMessageContaining("too many connections");
             assertThatThrownBy(() -> cluster.client().cas().get(FleetMember.KEY))
                     .isInstanceOf(UnavailableException.class)
                     .hasMessageContaining("too many connections");

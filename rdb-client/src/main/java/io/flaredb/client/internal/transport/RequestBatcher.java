@@ -225,7 +225,11 @@ public final class RequestBatcher implements RequestStream.Owner {
     }
 
     @Override
-    public void closed(RequestStream stream, Status status, List<PendingRequest<?>> unanswered) {
+    public void closed(
+            RequestStream stream,
+            Status status,
+            List<PendingRequest<?>> unanswered,
+            boolean maybeSent) {
         streams.remove(stream);
         List<PendingRequest<?>> unsent = new ArrayList<>();
         if (stream == current) {
@@ -235,7 +239,7 @@ public final class RequestBatcher implements RequestStream.Owner {
                 waiting.clear();
             }
         }
-        unanswered.forEach(command -> command.fail(status, true));
+        unanswered.forEach(command -> command.fail(status, maybeSent));
         unsent.forEach(command -> command.fail(status, false));
         sendWaiting();
     }

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.transport;
 
+import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
@@ -58,9 +59,14 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         /**
          * The stream has closed.
          *
-         * @param unanswered the requests that may have been sent and have no response
+         * @param unanswered the requests on the stream that have no response
+         * @param maybeSent false if the store rejected the connection and read no request
          */
-        void closed(RequestStream stream, Status status, List<PendingRequest<?>> unanswered);
+        void closed(
+                RequestStream stream,
+                Status status,
+                List<PendingRequest<?>> unanswered,
+                boolean maybeSent);
     }
 
     private RequestStream(EventLoop loop, Channel channel, Owner owner) {
@@ -173,7 +179,8 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         runLater(() -> {
             List<PendingRequest<?>> unanswered = new ArrayList<>(inFlight.values());
             inFlight.clear();
-            owner.closed(this, requestStatus(status), unanswered);
+            owner.closed(
+                    this, requestStatus(status), unanswered, !ConnectionRejection.isIn(trailers));
         });
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.transport;
 
+import io.flaredb.net.connect.ConnectionRejection;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
@@ -92,6 +93,7 @@ public final class UnaryCall<R> implements StreamObserver<R> {
         }
         Metadata trailers = Status.trailersFromThrowable(error);
         boolean pushback = trailers != null && trailers.containsKey(RETRY_PUSHBACK);
+        boolean maybeSent = sentTracer.maybeSent() && !ConnectionRejection.isIn(trailers);
         Status status = Status.fromThrowable(error);
         String lateSend =
                 status.getCode() == Status.Code.DEADLINE_EXCEEDED
@@ -100,7 +102,7 @@ public final class UnaryCall<R> implements StreamObserver<R> {
         result.completeExceptionally(
                 pushback
                         ? new CallFailedException(PUSHBACK, false)
-                        : new CallFailedException(status, sentTracer.maybeSent(), lateSend));
+                        : new CallFailedException(status, maybeSent, lateSend));
     }
 
     @Override

@@ -10,15 +10,23 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
+import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.proto.kv.RequestId;
+import io.grpc.Metadata;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A write whose call fails is retried, rejected, or reported with an unknown outcome. */
 class WriteOutcomeTest extends SingleStoreFixture {
@@ -115,6 +123,29 @@ class WriteOutcomeTest extends SingleStoreFixture {
         assertUnavailable(
                 () -> shortTimeoutClient().raw().put(KEY, large),
                 "has no capacity for more large requests");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, CongestionWindow.LARGE_BYTES}) // on the batch stream, and unary
+    void failsAsUnavailableAtTheConnectionLimit(int valueBytes) {
+        ServerInterceptor full =
+                new ServerInterceptor() {
+                    @Override
+                    public <Q, R> ServerCall.Listener<Q> interceptCall(
+                            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+                        call.close(
+                                Status.RESOURCE_EXHAUSTED.withDescription("too many connections"),
+                                ConnectionRejection.trailers());
+                        return new ServerCall.Listener<>() {};
+                    }
+                };
+        storeServer.close();
+        storeServer = ScriptedServer.start(() -> ServerInterceptors.intercept(store, full));
+        placement.everythingOn(storeServer.address());
+
+        assertUnavailable(
+                () -> shortTimeoutClient().raw().put(KEY, Bytes.wrap(new byte[valueBytes])),
+                "too many connections");
     }
 
     @Test
