@@ -187,7 +187,7 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     /** Prepares the connection for the next attempt after a call that started at this time. */
     void onCallFailed(String address, long startNanos) {
         if (System.nanoTime() - startNanos > UNRESPONSIVE_NANOS) {
-            reconnect(address);
+            channels.reconnectAfterTimeout(HostAndPort.parseReachable(address));
         } else {
             channels.retryConnecting(HostAndPort.parseReachable(address));
         }

@@ -419,9 +419,10 @@ final class StoreRpcClient {
     }
 
     private void onUnresponsive(Route route, Deadline deadline) {
-        health.markUnresponsive(route.storeId(), deadline.timeoutNanos());
-        channels.reconnect(route.address());
-        locator.switchReplica(route);
+        if (channels.reconnectAfterTimeout(route.address())) {
+            health.markUnresponsive(route.storeId(), deadline.timeoutNanos());
+            locator.switchReplica(route);
+        }
     }
 
     /**

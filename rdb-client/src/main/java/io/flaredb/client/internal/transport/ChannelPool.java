@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.transport;
 
-import com.google.common.collect.Iterables;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
@@ -15,10 +14,7 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
-import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
-import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Set;
@@ -81,7 +77,7 @@ public final class ChannelPool implements AutoCloseable {
 
     static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
-    private final EventLoopGroup loops;
+    private final EventLoops loops;
     private final boolean ownsLoops;
 
     /** With the group's own counter, the same pool of every client could get the same loop. */
@@ -147,12 +143,12 @@ public final class ChannelPool implements AutoCloseable {
     private ChannelPool(ClientIdentity identity, Duration idleTimeout, int loopCount) {
         this.identity = identity;
         this.idleTimeout = idleTimeout;
-        this.loops = newLoops(loopCount);
+        this.loops = new EventLoops(loopCount);
         this.ownsLoops = true;
     }
 
     /** Creates a pool on event loops that must run until it is closed. */
-    ChannelPool(ClientIdentity identity, EventLoopGroup loops) {
+    ChannelPool(ClientIdentity identity, EventLoops loops) {
         this.identity = identity;
         this.idleTimeout = IDLE_TIMEOUT;
         this.loops = loops;
@@ -226,23 +222,22 @@ public final class ChannelPool implements AutoCloseable {
     private void retireAfterDraining(Connection connection, Runnable onRetired) {
         draining.add(connection);
         try {
-            loops.schedule(
-                    () -> {
-                        connection.retire();
-                        onRetired.run();
-                        draining.remove(connection);
-                    },
-                    DRAIN_TIME.toNanos(),
-                    TimeUnit.NANOSECONDS);
+            nextLoop()
+                    .schedule(
+                            () -> {
+                                connection.retire();
+                                onRetired.run();
+                                draining.remove(connection);
+                            },
+                            DRAIN_TIME.toNanos(),
+                            TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException poolClosed) {
             connection.retire();
         }
     }
 
     private EventLoop nextLoop() {
-        return (EventLoop)
-                Iterables.get(
-                        loops, Math.floorMod(loopCounter.getAndIncrement(), Iterables.size(loops)));
+        return loops.get(loopCounter.getAndIncrement());
     }
 
     private Connection open(HostAndPort address) {
@@ -503,6 +498,24 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
+    /**
+     * Like {@link #reconnect}, but usually does nothing if the timeout may be due to this client's
+     * own {@linkplain EventLoops lag}.
+     *
+     * @return whether the caller should treat the server as unresponsive
+     */
+    public boolean reconnectAfterTimeout(HostAndPort address) {
+        if (loops.isLagging() && !loops.tryAcquireRecovery()) {
+            return false;
+        }
+        reconnect(address);
+        return true;
+    }
+
+    EventLoops loops() {
+        return loops;
+    }
+
     public boolean isClosed() {
         return closed;
     }
@@ -514,8 +527,7 @@ public final class ChannelPool implements AutoCloseable {
         connections.values().forEach(connection -> connection.channel().shutdownNow());
         draining.forEach(connection -> connection.channel().shutdownNow());
         // An event loop cannot wait for itself, and may serve other clients.
-        boolean isOnLoop = Iterables.any(loops, loop -> loop.inEventLoop());
-        Deadline deadline = Deadline.after(isOnLoop ? Duration.ZERO : CLOSE_TIMEOUT);
+        Deadline deadline = Deadline.after(loops.inEventLoop() ? Duration.ZERO : CLOSE_TIMEOUT);
         try {
             for (Connection connection : connections.values()) {
                 connection
@@ -526,16 +538,7 @@ public final class ChannelPool implements AutoCloseable {
             Thread.currentThread().interrupt();
         }
         if (ownsLoops) {
-            stopLoops(loops);
+            loops.stop();
         }
-    }
-
-    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
-    static EventLoopGroup newLoops(int count) {
-        return new NioEventLoopGroup(count, new DefaultThreadFactory("flaredb-client-io", true));
-    }
-
-    static void stopLoops(EventLoopGroup loops) {
-        loops.shutdownGracefully(0, CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
     }
 }

@@ -2,7 +2,6 @@ package io.flaredb.client.internal.transport;
 
 import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
-import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -30,10 +29,10 @@ public final class ClientThreads implements AutoCloseable {
 
     /** The mutable state is guarded by {@link #GROUPS}. */
     private static final class Group {
-        final EventLoopGroup requests = ChannelPool.newLoops(ChannelPool.LOOPS);
-        final EventLoopGroup watches = ChannelPool.newLoops(ChannelPool.LOOPS);
-        final EventLoopGroup coordination = ChannelPool.newLoops(1);
-        final EventLoopGroup probes = ChannelPool.newLoops(1);
+        final EventLoops requests = new EventLoops(ChannelPool.LOOPS);
+        final EventLoops watches = new EventLoops(ChannelPool.LOOPS);
+        final EventLoops coordination = new EventLoops(1);
+        final EventLoops probes = new EventLoops(1);
         final Map<String, Timer> timers = new HashMap<>();
         final Semaphore searchPermits = new Semaphore(MAX_RECENT_SEARCHES);
         int references;
@@ -102,7 +101,7 @@ public final class ClientThreads implements AutoCloseable {
             if (!closed && --group.references == 0) {
                 GROUPS.remove(key);
                 List.of(group.requests, group.watches, group.coordination, group.probes)
-                        .forEach(ChannelPool::stopLoops);
+                        .forEach(EventLoops::stop);
                 group.timers.values().forEach(Timer::close);
             }
             closed = true;

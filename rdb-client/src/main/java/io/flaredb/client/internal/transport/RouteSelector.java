@@ -223,10 +223,17 @@ public final class RouteSelector {
      * permit.
      */
     void suspect(HostAndPort address) {
-        startSearch(address, searchPermits);
+        startSearch(address, /* needsPermit= */ true);
     }
 
-    private synchronized void startSearch(HostAndPort address, Semaphore permits) {
+    private boolean tryAcquirePermit() {
+        boolean isLagging =
+                probePool.loops().isLagging()
+                        || pools.stream().anyMatch(pool -> pool.loops().isLagging());
+        return (!isLagging || probePool.loops().tryAcquireRecovery()) && searchPermits.tryAcquire();
+    }
+
+    private synchronized void startSearch(HostAndPort address, boolean needsPermit) {
         ServerRoute route = route(address);
         if (!route.search.isDone() || System.nanoTime() - route.nextSearchNanos < 0) {
             return;
@@ -237,10 +244,12 @@ public final class RouteSelector {
                         .filter(relay -> !relay.address().equals(route.relay))
                         .limit(RELAYS_PER_SEARCH)
                         .toList();
-        if (!candidates.isEmpty() && permits.tryAcquire()) {
+        if (!candidates.isEmpty() && (!needsPermit || tryAcquirePermit())) {
             Search search = new Search(route, candidates);
             route.search = search.ended;
-            search.settled.thenRun(permits::release);
+            if (needsPermit) {
+                search.settled.thenRun(searchPermits::release);
+            }
             // This also runs if the client closes.
             timer.after(
                     route.headStart.nanos() + SEARCH_NANOS,
@@ -257,7 +266,7 @@ public final class RouteSelector {
      * server is relayed.
      */
     synchronized CompletableFuture<Boolean> search(HostAndPort address) {
-        startSearch(address, new Semaphore(1));
+        startSearch(address, /* needsPermit= */ false);
         ServerRoute route = route(address);
         return route.search.thenApply(ended -> route.relay != null);
     }

@@ -1,0 +1,99 @@
+package io.flaredb.client.internal.transport;
+
+import com.google.common.collect.Iterables;
+import com.google.common.util.concurrent.RateLimiter;
+import io.grpc.netty.shaded.io.netty.channel.EventLoop;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A group of event loops that detects its own lag. Thread-safe.
+ *
+ * <p>A client reacts to a timeout with new connections. If lagging loops caused the timeout, those
+ * connections increase the lag, and hundreds of clients never recover (a metastable failure). Such
+ * reactions are therefore throttled during a lag, as in the local health awareness of Lifeguard
+ * (Dadgar et al., 2018). They are not stopped, because a server may fail at the same time.
+ */
+final class EventLoops {
+    static final int RECOVERIES_PER_SECOND = 2;
+
+    private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long MAX_TICK_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    /** A lag can explain the timeouts that follow within this time. */
+    private static final long LAG_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(5);
+
+    private final EventLoopGroup group;
+    private final RateLimiter recoveries = RateLimiter.create(RECOVERIES_PER_SECOND);
+
+    /** The time of the last tick of each loop that has been used. */
+    private final Map<EventLoop, Long> tickNanos = new ConcurrentHashMap<>();
+
+    private volatile long lastLagNanos = System.nanoTime() - LAG_MEMORY_NANOS;
+
+    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
+    EventLoops(int count) {
+        group = new NioEventLoopGroup(count, new DefaultThreadFactory("flaredb-client-io", true));
+    }
+
+    /** Returns the loop with this number, modulo the size of the group, and starts its thread. */
+    EventLoop get(int number) {
+        EventLoop loop =
+                (EventLoop) Iterables.get(group, Math.floorMod(number, Iterables.size(group)));
+        if (tickNanos.putIfAbsent(loop, System.nanoTime()) == null) {
+            scheduleTick(loop);
+        }
+        return loop;
+    }
+
+    @SuppressWarnings("FutureReturnValueIgnored") // the ticks end with the loop
+    private void scheduleTick(EventLoop loop) {
+        try {
+            loop.schedule(() -> tick(loop), TICK_NANOS, TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException e) {
+            // The loop has stopped.
+        }
+    }
+
+    private void tick(EventLoop loop) {
+        long now = System.nanoTime();
+        if (isTickOverdue(now)) {
+            lastLagNanos = now;
+        }
+        tickNanos.put(loop, now);
+        scheduleTick(loop);
+    }
+
+    private boolean isTickOverdue(long now) {
+        return tickNanos.values().stream()
+                .anyMatch(last -> now - last > TICK_NANOS + MAX_TICK_DELAY_NANOS);
+    }
+
+    /** Returns whether a loop is running its tasks late, or has recently done so. */
+    boolean isLagging() {
+        long now = System.nanoTime();
+        return isTickOverdue(now) || now - lastLagNanos < LAG_MEMORY_NANOS;
+    }
+
+    /** Takes one of the permits that limit the reactions to timeouts during a lag. */
+    boolean tryAcquireRecovery() {
+        return recoveries.tryAcquire();
+    }
+
+    boolean inEventLoop() {
+        return Iterables.any(group, loop -> loop.inEventLoop());
+    }
+
+    /** Starts to stop the threads. */
+    void stop() {
+        group.shutdownGracefully(0, STOP_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+    }
+}
