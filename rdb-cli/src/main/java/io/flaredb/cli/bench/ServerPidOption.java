@@ -33,7 +33,7 @@ final class ServerPidOption {
                 .filter(process -> process.info().totalCpuDuration().isPresent())
                 .orElseThrow(() ->
                         new CommandException(
-                                ExitCode.FAILED,
+                                ExitCode.USAGE,
                                 "cannot read the CPU time of process %d; it must run on this machine"
                                         .formatted(pid)));
     }
