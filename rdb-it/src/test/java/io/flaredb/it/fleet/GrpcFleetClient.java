@@ -8,6 +8,8 @@ import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchRequest;
+import io.flaredb.proto.kv.WatchResponse;
+import io.grpc.Context;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -25,10 +27,12 @@ import java.util.function.Consumer;
 
 /**
  * A client that uses only the generated stubs, as one in another language would. It has one
- * connection, and moves to the next node if its watch is interrupted. Thread-safe.
+ * connection, and moves to the next node if its watch fails or is silent, as {@code
+ * docs/how-to/other-languages.md} advises. Thread-safe.
  */
 final class GrpcFleetClient {
     private static final long TIMEOUT_SECONDS = 5;
+    private static final long MAX_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(6);
     private static final Set<Status.Code> REJECTIONS =
             Set.of(
                     Status.Code.INVALID_ARGUMENT,
@@ -42,6 +46,7 @@ final class GrpcFleetClient {
     private final AtomicInteger connections = new AtomicInteger();
     private volatile ManagedChannel channel;
     private volatile String cursor = "";
+    private volatile long lastResponseNanos;
 
     GrpcFleetClient(List<String> nodes, Duration ttl, Timer timer, FleetMember member) {
         this.nodes = new ArrayList<>(nodes);
@@ -101,17 +106,33 @@ final class GrpcFleetClient {
                         .setEndKey(ByteString.copyFrom(FleetMember.KEY.next().unsafeArray()))
                         .setCursor(cursor)
                         .build();
-        FlareWatchGrpc.newStub(channel)
-                .watch(
-                        request,
-                        new Observer<>(
-                                response -> {
-                                    cursor = response.getCursor();
-                                    member.watching.complete(null);
-                                    response.getEventsList()
-                                            .forEach(event -> onEvent(event.getType()));
-                                },
-                                this::onWatchFailed));
+        Context.CancellableContext call = Context.ROOT.withCancellation();
+        Observer<WatchResponse> observer =
+                new Observer<>(
+                        this::onResponse,
+                        status -> {
+                            call.close();
+                            onWatchFailed(status);
+                        });
+        lastResponseNanos = System.nanoTime();
+        call.run(() -> FlareWatchGrpc.newStub(channel).watch(request, observer));
+        cancelWhenSilent(call);
+    }
+
+    private void cancelWhenSilent(Context.CancellableContext call) {
+        long remainingNanos = lastResponseNanos + MAX_SILENCE_NANOS - System.nanoTime();
+        if (remainingNanos <= 0) {
+            call.close();
+        } else if (!call.isCancelled()) {
+            timer.after(remainingNanos, () -> cancelWhenSilent(call));
+        }
+    }
+
+    private void onResponse(WatchResponse response) {
+        lastResponseNanos = System.nanoTime();
+        cursor = response.getCursor();
+        member.watching.complete(null);
+        response.getEventsList().forEach(event -> onEvent(event.getType()));
     }
 
     private void onEvent(WatchEventType type) {
