@@ -6,6 +6,7 @@ import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
@@ -67,16 +68,33 @@ final class GrpcFleetClient {
 
     void start() {
         watch();
+        RequestId id =
+                RequestId.newBuilder()
+                        .setClientId(ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE))
+                        .setSequence(1)
+                        .setLowestInFlight(1)
+                        .setSessionStartMs(System.currentTimeMillis())
+                        .build();
+        grant(LeaseGrantRequest.newBuilder().setTtlMs(ttl.toMillis()).setRequestId(id).build());
+    }
+
+    private void grant(LeaseGrantRequest request) {
         FlareKvGrpc.newStub(channel)
                 .withDeadlineAfter(1, TimeUnit.MINUTES)
                 .leaseGrant(
-                        LeaseGrantRequest.newBuilder().setTtlMs(ttl.toMillis()).build(),
+                        request,
                         new Observer<>(
                                 response -> {
                                     member.leased.complete(null);
                                     renewLater(response.getLeaseId());
                                 },
-                                status -> member.failure.complete("the grant failed: " + status)));
+                                status -> {
+                                    if (REJECTIONS.contains(status.getCode())) {
+                                        member.failure.complete("the grant failed: " + status);
+                                    } else {
+                                        afterBackoff(() -> grant(request));
+                                    }
+                                }));
     }
 
     private void renewLater(ByteString lease) {
