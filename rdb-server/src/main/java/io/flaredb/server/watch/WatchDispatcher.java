@@ -37,6 +37,8 @@ final class WatchDispatcher {
     private static final long MAX_TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     /** How long a shutdown waits for clients to read their last events. */
+    private static final int INFREQUENT_PROGRESS_FACTOR = 10;
+
     private static final Duration SHUTDOWN_GRACE = Duration.ofSeconds(1);
 
     /**
@@ -44,12 +46,14 @@ final class WatchDispatcher {
      *
      * @param scanKey where the initial state continues, or null if there is none to read
      * @param position where the changes continue, or null to start at the end of the history
+     * @param infrequentProgress whether the progress interval is extended
      */
     record Subscription(
             CallerIdentity caller,
             KeyRange range,
             @Nullable Bytes scanKey,
-            @Nullable WatchPosition position) {}
+            @Nullable WatchPosition position,
+            boolean infrequentProgress) {}
 
     private final WatchPageReader pages;
     private final WatchAdmission admission;
@@ -175,8 +179,13 @@ final class WatchDispatcher {
             sending.getFirst().reset();
         }
         long progressNanos = limits.progressInterval().toNanos();
+        long idleNanos = progressNanos - progressNanos / 8;
         Predicate<Stream> isIdle =
-                stream -> now - stream.lastSentNanos >= progressNanos - progressNanos / 8;
+                stream ->
+                        now - stream.lastSentNanos
+                                >= (stream.subscription.infrequentProgress()
+                                        ? idleNanos * INFREQUENT_PROGRESS_FACTOR
+                                        : idleNanos);
         for (Stream stream :
                 ProgressSweep.next(streams, (double) elapsedNanos / progressNanos, isIdle)) {
             stream.progressDue = true;

@@ -170,18 +170,21 @@ public final class WatchHandler implements AutoCloseable {
                             .formatted(range.startInclusive(), range.endExclusive()));
         }
         Bytes start = range.startInclusive();
+        boolean infrequent = request.getInfrequentProgress();
         if (!request.hasPosition()) {
-            return new Subscription(caller, range, request.getInitialState() ? start : null, null);
+            return new Subscription(
+                    caller, range, request.getInitialState() ? start : null, null, infrequent);
         }
         WatchPosition position = request.getPosition();
         if (!position.hasScanKey()) {
-            return new Subscription(caller, range, null, position);
+            return new Subscription(caller, range, null, position, infrequent);
         }
         Bytes scanKey = bound("scan_key", position.getScanKey());
         if (scanKey.compareTo(start) <= 0) { // the client has no key yet, so it needs no history
-            return new Subscription(caller, range, start, null);
+            return new Subscription(caller, range, start, null, infrequent);
         }
-        return new Subscription(caller, range, range.contains(scanKey) ? scanKey : null, position);
+        return new Subscription(
+                caller, range, range.contains(scanKey) ? scanKey : null, position, infrequent);
     }
 
     private static Bytes bound(String field, ByteString key) {

@@ -211,6 +211,21 @@ class WatchHandlerTest {
         assertThat(describe(watch.events(1))).containsExactly("put a@1");
     }
 
+    @Test
+    void infrequentProgressArrivesAtATenthOfTheRate() {
+        start(new WatchLimits(64 << 10, NEVER, 100, 64 << 20, SHORT, NEVER));
+        long startNanos = System.nanoTime();
+        RecordingWatch watch = established(range(node, "a", "b").setInfrequentProgress(true));
+
+        for (int i = 0; i < 5; i++) {
+            watch.next();
+        }
+
+        // A slow machine only makes this longer.
+        assertThat(Duration.ofNanos(System.nanoTime() - startNanos))
+                .isGreaterThan(SHORT.multipliedBy(5 * 8));
+    }
+
     /** Scenario 15. */
     @Test
     void slowWatcherCostsBoundedMemoryDelaysNoOtherAndLearnsOfItsGap() {

@@ -1,5 +1,8 @@
 package io.flaredb.client.internal.remote;
 
+import com.google.common.collect.HashMultimap;
+import com.google.common.collect.Multimaps;
+import com.google.common.collect.SetMultimap;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryLoop;
@@ -12,6 +15,7 @@ import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.client.internal.transport.StreamingCall;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
@@ -19,6 +23,7 @@ import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.grpc.Status;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
@@ -29,6 +34,14 @@ import org.jspecify.annotations.Nullable;
 final class RemoteWatchTransport implements WatchTransport {
     /** A store sends a response about every 2 s, so a stream that misses three is dead. */
     private static final long MAX_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(6);
+
+    /**
+     * Further streams to a store ask for infrequent progress. A node forwards thousands of watches,
+     * whose heartbeats would otherwise be most of its work.
+     */
+    static final int MAX_FREQUENT_STREAMS = 128;
+
+    private static final long MAX_INFREQUENT_SILENCE_NANOS = 10 * MAX_SILENCE_NANOS;
 
     /**
      * The backoff grows to this fraction of the time spent so far. Thousands of watches may wait
@@ -53,6 +66,10 @@ final class RemoteWatchTransport implements WatchTransport {
     private final Timer timer;
     private final WatchOpenLimiter limiter;
 
+    // The open streams, by the address of their store.
+    private final SetMultimap<HostAndPort, OpenStream> frequent = newStreamMap();
+    private final SetMultimap<HostAndPort, OpenStream> infrequent = newStreamMap();
+
     RemoteWatchTransport(
             ChannelPool channels,
             RegionLocator locator,
@@ -65,6 +82,10 @@ final class RemoteWatchTransport implements WatchTransport {
         this.retry = retry;
         this.timer = timer;
         this.limiter = new WatchOpenLimiter(MAX_OPENING_PER_REGION, timer);
+    }
+
+    private static SetMultimap<HostAndPort, OpenStream> newStreamMap() {
+        return Multimaps.synchronizedSetMultimap(HashMultimap.create());
     }
 
     @Override
@@ -116,14 +137,28 @@ final class RemoteWatchTransport implements WatchTransport {
         long remainingNanos = state.deadline().remainingNanos();
         long timeoutNanos =
                 Math.min(remainingNanos, Math.min(MAX_SILENCE_NANOS, state.attemptTimeoutNanos(0)));
+        boolean isFrequent = frequent.get(route.address()).size() < MAX_FREQUENT_STREAMS;
         StreamingCall<WatchRegionResponse> call =
                 StreamingCall.start(
-                        channels.channel(route.address()), WATCH_REGION.descriptor(), request);
+                        channels.channel(route.address()),
+                        WATCH_REGION.descriptor(),
+                        request.toBuilder().setInfrequentProgress(!isFrequent).build());
         CompletableFuture<WatchRegionResponse> first = call.next();
+        Runnable cancel = () -> call.cancel(Status.DEADLINE_EXCEEDED);
         Runnable cancelTimeout =
-                timer.after(timeoutNanos, () -> call.cancel(Status.DEADLINE_EXCEEDED));
+                timer.after(
+                        timeoutNanos,
+                        () -> {
+                            // Another attempt at a store that is only slow would add to its load.
+                            if (!channels.hasReceivedWithin(route.address(), timeoutNanos / 2)) {
+                                cancel.run();
+                            }
+                        });
+        Runnable cancelLastTimeout =
+                timer.after(Math.min(remainingNanos, MAX_SILENCE_NANOS), cancel);
         return first.handle((response, error) -> {
             cancelTimeout.run();
+            cancelLastTimeout.run();
             if (error instanceof CallFailedException failed) {
                 throw stores.callFailed(
                         route,
@@ -137,7 +172,8 @@ final class RemoteWatchTransport implements WatchTransport {
                 call.cancel(Status.CANCELLED);
                 throw stores.handleRegionError(route, response.getRegionError(), state);
             }
-            OpenStream stream = new OpenStream(route, call, response, state.deadline());
+            OpenStream stream = new OpenStream(route, call, response, state.deadline(), isFrequent);
+            stream.siblings().add(stream);
             stream.checkLiveness();
             return stream;
         });
@@ -148,6 +184,7 @@ final class RemoteWatchTransport implements WatchTransport {
         private final StreamingCall<WatchRegionResponse> call;
         private final WatchRegionResponse firstResponse;
         private final Deadline openDeadline; // its timeout scales how long a store stays suspect
+        private final boolean isFrequent;
         private volatile Runnable cancelCheck = () -> {};
         private volatile boolean cancelled;
 
@@ -155,11 +192,17 @@ final class RemoteWatchTransport implements WatchTransport {
                 Route route,
                 StreamingCall<WatchRegionResponse> call,
                 WatchRegionResponse firstResponse,
-                Deadline openDeadline) {
+                Deadline openDeadline,
+                boolean isFrequent) {
             this.route = route;
             this.call = call;
             this.firstResponse = firstResponse;
             this.openDeadline = openDeadline;
+            this.isFrequent = isFrequent;
+        }
+
+        Set<OpenStream> siblings() {
+            return (isFrequent ? frequent : infrequent).get(route.address());
         }
 
         @Override
@@ -179,6 +222,9 @@ final class RemoteWatchTransport implements WatchTransport {
 
         private WatchRegionResponse onResponse(
                 WatchRegionResponse response, @Nullable Throwable error) {
+            if (error != null || response.hasRegionError()) {
+                siblings().remove(this);
+            }
             if (error instanceof CallFailedException failed) {
                 // A slow reader learns of a failure late, so the failure says nothing about the
                 // store's present health. The next attempt finds that out.
@@ -196,20 +242,30 @@ final class RemoteWatchTransport implements WatchTransport {
             if (cancelled || timer.isClosed()) {
                 return;
             }
+            long maxNanos = isFrequent ? MAX_SILENCE_NANOS : MAX_INFREQUENT_SILENCE_NANOS;
             long silentNanos = call.waitingNanos();
-            if (silentNanos >= MAX_SILENCE_NANOS) { // unless a large response is in transit
+            if (silentNanos >= maxNanos) { // unless a large response is in transit
                 silentNanos = channels.nanosSinceProgress(route.address(), false);
             }
-            if (silentNanos >= MAX_SILENCE_NANOS) {
-                call.cancel(Status.DEADLINE_EXCEEDED);
-            } else {
-                cancelCheck = timer.after(MAX_SILENCE_NANOS - silentNanos, this::checkLiveness);
+            if (silentNanos < maxNanos) {
+                cancelCheck = timer.after(maxNanos - silentNanos, this::checkLiveness);
+                return;
+            }
+            // Another stream may have had its last response a little later than this one.
+            boolean isStoreSilent =
+                    !channels.hasReceivedWithin(route.address(), MAX_SILENCE_NANOS * 2 / 3);
+            call.cancel(Status.DEADLINE_EXCEEDED);
+            if (isStoreSilent) {
+                infrequent
+                        .removeAll(route.address())
+                        .forEach(stream -> stream.call.cancel(Status.DEADLINE_EXCEEDED));
             }
         }
 
         @Override
         public void cancel() {
             cancelled = true;
+            siblings().remove(this);
             cancelCheck.run();
             call.cancel(Status.CANCELLED);
         }
