@@ -38,7 +38,7 @@ class RemoteWatchTransportTest {
         }
     }
 
-    /** Confirms each watch, and sends further responses only when it is told to. */
+    /** Confirms each watch, and sends further responses only when the test asks. */
     private static final class ManualStore extends FlareWatchGrpc.FlareWatchImplBase {
         static final WatchRegionResponse PROGRESS =
                 WatchRegionResponse.newBuilder()
