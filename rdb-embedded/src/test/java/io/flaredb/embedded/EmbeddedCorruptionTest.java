@@ -2,7 +2,10 @@ package io.flaredb.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import com.google.common.io.MoreFiles;
+import com.google.common.io.RecursiveDeleteOption;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.CorruptionException;
@@ -12,6 +15,9 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -64,12 +70,31 @@ class EmbeddedCorruptionTest {
                 .hasMessageContaining("is corrupt");
     }
 
-    private static void copy(Path from, Path to) throws IOException {
-        try (Stream<Path> files = Files.walk(from)) {
+    /** Repeats the copy if a compaction changes the files in the meantime. */
+    private static void copy(Path from, Path to) {
+        await().atMost(Duration.ofMinutes(1)).ignoreExceptions().until(() -> tryCopy(from, to));
+    }
+
+    private static boolean tryCopy(Path from, Path to) throws IOException {
+        if (Files.exists(to)) {
+            MoreFiles.deleteRecursively(to, RecursiveDeleteOption.ALLOW_INSECURE);
+        }
+        Map<Path, Long> before = sizes(from);
+        for (Path file : before.keySet()) {
+            Files.copy(file, to.resolve(from.relativize(file).toString()));
+        }
+        return sizes(from).equals(before);
+    }
+
+    /** A directory precedes its files. */
+    private static Map<Path, Long> sizes(Path directory) throws IOException {
+        Map<Path, Long> sizes = new LinkedHashMap<>();
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.toList()) {
-                Files.copy(file, to.resolve(from.relativize(file).toString()));
+                sizes.put(file, Files.size(file));
             }
         }
+        return sizes;
     }
 
     private static void assertStopped(Runnable operation) {
