@@ -77,7 +77,7 @@ public final class ChannelPool implements AutoCloseable {
 
     static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
-    private final EventLoops loops;
+    private final MonitoredLoops loops;
     private final boolean ownsLoops;
 
     /** With the group's own counter, the same pool of every client could get the same loop. */
@@ -143,12 +143,12 @@ public final class ChannelPool implements AutoCloseable {
     private ChannelPool(ClientIdentity identity, Duration idleTimeout, int loopCount) {
         this.identity = identity;
         this.idleTimeout = idleTimeout;
-        this.loops = new EventLoops(loopCount);
+        this.loops = new MonitoredLoops(loopCount);
         this.ownsLoops = true;
     }
 
     /** Creates a pool on event loops that must run until it is closed. */
-    ChannelPool(ClientIdentity identity, EventLoops loops) {
+    ChannelPool(ClientIdentity identity, MonitoredLoops loops) {
         this.identity = identity;
         this.idleTimeout = IDLE_TIMEOUT;
         this.loops = loops;
@@ -500,7 +500,7 @@ public final class ChannelPool implements AutoCloseable {
 
     /**
      * Like {@link #reconnect}, but usually does nothing if the timeout may be due to this client's
-     * own {@linkplain EventLoops lag}.
+     * own {@linkplain MonitoredLoops lag}.
      *
      * @return whether the caller should treat the server as unresponsive
      */
@@ -512,7 +512,7 @@ public final class ChannelPool implements AutoCloseable {
         return true;
     }
 
-    EventLoops loops() {
+    MonitoredLoops loops() {
         return loops;
     }
 

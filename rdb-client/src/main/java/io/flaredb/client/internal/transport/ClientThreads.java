@@ -29,10 +29,10 @@ public final class ClientThreads implements AutoCloseable {
 
     /** The mutable state is guarded by {@link #GROUPS}. */
     private static final class Group {
-        final EventLoops requests = new EventLoops(ChannelPool.LOOPS);
-        final EventLoops watches = new EventLoops(ChannelPool.LOOPS);
-        final EventLoops coordination = new EventLoops(1);
-        final EventLoops probes = new EventLoops(1);
+        final MonitoredLoops requests = new MonitoredLoops(ChannelPool.LOOPS);
+        final MonitoredLoops watches = new MonitoredLoops(ChannelPool.LOOPS);
+        final MonitoredLoops coordination = new MonitoredLoops(1);
+        final MonitoredLoops probes = new MonitoredLoops(1);
         final Map<String, Timer> timers = new HashMap<>();
         final Semaphore searchPermits = new Semaphore(MAX_RECENT_SEARCHES);
         int references;
@@ -101,7 +101,7 @@ public final class ClientThreads implements AutoCloseable {
             if (!closed && --group.references == 0) {
                 GROUPS.remove(key);
                 List.of(group.requests, group.watches, group.coordination, group.probes)
-                        .forEach(EventLoops::stop);
+                        .forEach(MonitoredLoops::stop);
                 group.timers.values().forEach(Timer::close);
             }
             closed = true;

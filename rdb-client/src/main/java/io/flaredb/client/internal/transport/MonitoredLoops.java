@@ -20,7 +20,7 @@ import java.util.concurrent.TimeUnit;
  * reactions are therefore throttled during a lag, as in the local health awareness of Lifeguard
  * (Dadgar et al., 2018). They are not stopped, because a server may fail at the same time.
  */
-final class EventLoops {
+final class MonitoredLoops {
     static final int RECOVERIES_PER_SECOND = 2;
 
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -40,7 +40,7 @@ final class EventLoops {
     private volatile long lastLagNanos = System.nanoTime() - LAG_MEMORY_NANOS;
 
     @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
-    EventLoops(int count) {
+    MonitoredLoops(int count) {
         group = new NioEventLoopGroup(count, new DefaultThreadFactory("flaredb-client-io", true));
     }
 
