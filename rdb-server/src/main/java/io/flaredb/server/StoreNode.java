@@ -4,7 +4,10 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -507,6 +510,23 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the client for requests to any region, and for timestamps. */
     public ClusterClient cluster() {
         return Objects.requireNonNull(cluster, "the store has not joined a cluster yet");
+    }
+
+    /**
+     * Gives a namespace its own region. Idempotent.
+     *
+     * @return fails if the store has not joined or the split is not possible now; repeat it then
+     */
+    public CompletableFuture<?> isolate(Namespace namespace, Deadline deadline) {
+        Bytes start = namespace.prefix();
+        if (regions().stream().anyMatch(region -> region.range().startInclusive().equals(start))) {
+            return CompletableFuture.completedFuture(null);
+        }
+        return Futures.started(() -> cluster().locate(start, deadline))
+                .thenCompose(range ->
+                        range.startInclusive().equals(start)
+                                ? CompletableFuture.completedFuture(true)
+                                : cluster().split(start, deadline).thenApply(_ -> true));
     }
 
     /** Returns the access to this store that its cluster client needs. */

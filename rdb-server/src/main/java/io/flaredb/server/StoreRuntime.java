@@ -11,8 +11,10 @@ import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.expiry.KeyDeadlineSource;
+import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.history.HistoryRetention;
@@ -44,6 +46,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -185,9 +188,16 @@ record StoreRuntime(
                 new ExpiryScheduler(
                         engine,
                         regions,
-                        List.of(new KeyDeadlineSource(engine), new LeaseDeadlineSource(engine)),
+                        deadlineSources(engine),
                         options.environment().newMetricGroup(),
                         onFatal));
+    }
+
+    private static List<DeadlineSource> deadlineSources(StorageEngine engine) {
+        return Stream.concat(
+                        Stream.of(new KeyDeadlineSource(engine), new LeaseDeadlineSource(engine)),
+                        StoreExtension.loadAll().stream().map(each -> each.deadlines(engine)))
+                .toList();
     }
 
     private static Region allocateChild(PdClient pd, StoreIdentity self, Region parent, Bytes key) {

@@ -23,6 +23,7 @@ import io.flaredb.server.placement.PdException;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.rpc.KvService;
 import io.flaredb.server.rpc.RegionService;
+import io.flaredb.server.rpc.ResponseMemoryBudget;
 import io.flaredb.server.rpc.StoreService;
 import io.flaredb.server.rpc.WatchService;
 import io.grpc.BindableService;
@@ -494,6 +495,15 @@ public final class StoreServer implements AutoCloseable {
     /** Returns the verifier of this server's advertised address. */
     public AddressVerifier addressVerifier() {
         return addressVerifier;
+    }
+
+    /** Returns the budget for unsent responses, which other ports of the process share. */
+    public ResponseMemoryBudget responseBudget() {
+        return kvService.responseBudget();
+    }
+
+    public StoreOptions options() {
+        return options;
     }
 
     /** Returns the node that this server serves. */

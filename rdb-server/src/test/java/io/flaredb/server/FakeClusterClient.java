@@ -42,6 +42,11 @@ public class FakeClusterClient implements ClusterClient {
                         .toArray(CompletableFuture<?>[]::new));
     }
 
+    @Override
+    public CompletableFuture<?> split(Bytes key, Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
     protected CompletableFuture<LeaseStatus> readLease(Bytes id) {
         var request =
                 LeaseGetRequest.newBuilder()

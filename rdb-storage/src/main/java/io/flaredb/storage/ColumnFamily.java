@@ -34,7 +34,12 @@ public enum ColumnFamily {
      * The changes of watched regions, which are opaque to the storage engine. Each replica trims
      * its own, so checksums exclude them. A snapshot has all of a replica's entries or none.
      */
-    HISTORY("history", Scope.REGION);
+    HISTORY("history", Scope.REGION),
+    /**
+     * The entries of extensions, which are opaque to the storage engine. Each key starts with the
+     * prefix of a {@link io.flaredb.bytes.internal.Namespace}.
+     */
+    EXTENSIONS("extensions", Scope.USER_KEY);
 
     /** How the keys of a column family are assigned to regions. */
     public enum Scope {

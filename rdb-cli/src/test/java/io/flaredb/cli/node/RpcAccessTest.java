@@ -314,7 +314,8 @@ class RpcAccessTest {
         for (int node = 0; node < nodes.size(); node++) {
             Channel alice = connect(node, ca.client("alice").channelCredentials());
             for (KvMethod<?, ?> method : KvMethod.values()) {
-                if (method == KvMethod.LEASE_LIST || method.name().contains("Restore")) {
+                if (method == KvMethod.LEASE_LIST
+                        || method.name().matches(".*(Restore|Extension).*")) {
                     continue; // only for administrators
                 }
                 if (method.name().matches("(Txn|Snapshot).*")) {

@@ -52,7 +52,14 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
             case CAS_GET ->
                     store.casGet(
                             command.getCasGet(), responder(command, (to, a) -> to.setCasGet(a)));
-            case CAS_PUT, CAS_INCREMENT, COMMIT, TXN_PREPARE, TXN_FINISH, REQUEST_NOT_SET ->
+            case CAS_PUT,
+                    CAS_INCREMENT,
+                    COMMIT,
+                    TXN_PREPARE,
+                    TXN_FINISH,
+                    EXTENSION_GET,
+                    EXTENSION_WRITE,
+                    REQUEST_NOT_SET ->
                     throw new AssertionError(command);
         }
     }

@@ -11,6 +11,7 @@ import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.TransactionStore;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.RegionId;
@@ -22,7 +23,9 @@ import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
+import io.flaredb.storage.mutation.Mutation;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -35,6 +38,8 @@ import org.jspecify.annotations.Nullable;
  * confined to the apply thread, which must close it.
  */
 public final class ApplyBatch implements AutoCloseable {
+    private static final long MAX_EXTENSION_BYTES = 8L << 20;
+
     private final StorageBatch storage;
     private final SessionStore sessions;
     private final TransactionStore transactionStore;
@@ -163,6 +168,11 @@ public final class ApplyBatch implements AutoCloseable {
         return Long.compareUnsigned(timestamp, last) > 0;
     }
 
+    /** Returns whether the batch should end. A small command of an extension can change much. */
+    boolean isFull() {
+        return storage.extensions().sizeBytes() >= MAX_EXTENSION_BYTES;
+    }
+
     RestorePhase restorePhase() {
         return RestorePhase.of(storage);
     }
@@ -234,6 +244,10 @@ public final class ApplyBatch implements AutoCloseable {
         List<ExpiryUpdate> updates = storage.expiryUpdates();
         if (!updates.isEmpty()) {
             expiryObservers.forEach(each -> each.onExpiryUpdates(updates));
+        }
+        Collection<Mutation> extensionChanges = storage.extensions().changes();
+        if (!extensionChanges.isEmpty()) {
+            expiryObservers.forEach(each -> each.onExtensionChanges(extensionChanges));
         }
         if (!leases.updates().isEmpty()) {
             expiryObservers.forEach(each -> each.onLeaseUpdates(leases.updates()));

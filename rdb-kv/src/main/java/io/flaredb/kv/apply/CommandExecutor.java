@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.extension.ExtensionExecutors;
 import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.kv.restore.RestoreExecutor;
 import io.flaredb.kv.restore.RestorePhase;
@@ -38,6 +39,7 @@ final class CommandExecutor {
 
     private final StorageBatch batch;
     private final LeaseExecutor leases;
+    private final ExtensionExecutors extensions;
     private final TransactionTable transactions;
     private final @Nullable List<KvChange> changes;
 
@@ -51,6 +53,7 @@ final class CommandExecutor {
             @Nullable List<KvChange> changes) {
         this.batch = batch;
         this.leases = leases;
+        this.extensions = new ExtensionExecutors(batch);
         this.transactions = transactions;
         this.changes = changes;
     }
@@ -134,6 +137,7 @@ final class CommandExecutor {
                 yield WRITTEN;
             }
             case Command.LeaseCommand lease -> leases.execute(lease);
+            case Command.Extension extension -> extensions.execute(index, extension);
             case Command.RejectEndedLease(Bytes leaseId) -> new CommandResult.LeaseEnded(leaseId);
         };
     }

@@ -2,6 +2,8 @@ package io.flaredb.kv.apply;
 
 import io.flaredb.kv.lease.LeaseUpdate;
 import io.flaredb.storage.cas.ExpiryUpdate;
+import io.flaredb.storage.mutation.Mutation;
+import java.util.Collection;
 import java.util.List;
 
 /**
@@ -25,4 +27,7 @@ public interface ExpiryObserver {
      * @param updates never empty. The observer may keep the list
      */
     default void onLeaseUpdates(List<LeaseUpdate> updates) {}
+
+    /** Reports the last change to each entry of an extension, which may hold a deadline. */
+    default void onExtensionChanges(Collection<Mutation> changes) {}
 }

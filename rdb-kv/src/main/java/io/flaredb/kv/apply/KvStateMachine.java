@@ -243,7 +243,7 @@ public final class KvStateMachine {
         try (ApplyBatch batch = newBatch()) {
             // Readers must see that a restore has closed the region before they can see its data.
             RestorePhase phase = batch.restorePhase();
-            while (entries.hasNext() && batch.restorePhase() == phase) {
+            while (entries.hasNext() && batch.restorePhase() == phase && !batch.isFull()) {
                 CommittedEntry entry = entries.next();
                 RaftCommand unstamped = entry.command();
                 if (unstamped instanceof RaftCommand.Stamped stamped) {

@@ -2,6 +2,7 @@ package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseRecord;
@@ -58,6 +59,7 @@ record RangeChangeExecutor(
         if (!isIdleIn(MergePhase.NONE)
                 || !range.contains(split.key())
                 || split.key().equals(range.startInclusive())
+                || Namespace.isDividedAt(split.key())
                 || split.child().equals(region)) {
             return false;
         }

@@ -2,6 +2,7 @@ package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
@@ -29,6 +30,7 @@ public sealed interface Command {
         return switch (this) {
             case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
             case Restore restore -> restore.step() instanceof RestoreStep.Load;
+            case Extension extension -> extension.kind() == Extension.Kind.WRITE;
             case LeaseCommand lease -> lease instanceof GrantLease;
             case TransactionCommand command ->
                     command instanceof Prepare prepare && prepare.batch().addsData();
@@ -63,6 +65,7 @@ public sealed interface Command {
             case RevokeLease revoke -> List.of(revoke.leaseId());
             case ExpireLeases expire -> expire.leaseIds();
             case Prepare prepare -> prepare.batch().keys();
+            case Extension extension -> List.of(extension.namespace().prefix());
             case RangeCommand _, RejectEndedLease _, Decide _, Finish _, DeleteCommitRecords _ ->
                     List.of();
         };
@@ -410,6 +413,25 @@ public sealed interface Command {
         @Override
         public boolean needsStamp() {
             return entries().stream().anyMatch(entry -> entry.ttlMillis() != 0);
+        }
+    }
+
+    /**
+     * A command that a {@link io.flaredb.kv.extension.StateMachineExtension} executes. The result
+     * is {@link CommandResult.Opaque}.
+     *
+     * @param needsStamp whether it reads the region time
+     */
+    record Extension(Namespace namespace, Kind kind, boolean needsStamp, Bytes payload)
+            implements Command {
+        /** Determines how a leader admits the command. The ordinals are logged. */
+        public enum Kind {
+            /** May add data. */
+            WRITE,
+            /** Adds little or no data, so a full disk permits it. */
+            DELETE,
+            /** Renews leases, and overtakes queued writes. */
+            RENEWAL
         }
     }
 

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
@@ -51,6 +52,7 @@ final class CommandCodec {
     private static final byte CAS_PUT = 15;
     private static final byte CAS_INCREMENT = 16;
     private static final byte REJECT_ENDED_LEASE = 23;
+    private static final byte EXTENSION = 27;
 
     private static final byte STEP_SWAP = 1;
     private static final byte STEP_DELETE = 2;
@@ -72,6 +74,8 @@ final class CommandCodec {
                 + (command instanceof Command.CasWrite write ? expirySize(write.expiry()) : 0)
                 + switch (command) {
                     case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
+                    case Command.Extension(var namespace, _, _, Bytes payload) ->
+                            2 + keySize(namespace.prefix()) + payload.size();
                     case Command.LeaseCommand lease -> LeaseCommandCodec.sizeOf(lease);
                     case Command.TransactionCommand step -> TransactionCommandCodec.sizeOf(step);
                     case Command.RawPut(Bytes key, Bytes value) -> keySize(key) + value.size();
@@ -104,6 +108,10 @@ final class CommandCodec {
             case Command.RawPut(Bytes key, Bytes value) ->
                     putKey(out.put(RAW_PUT), key).put(value.unsafeArray());
             case Command.Restore restore -> RestoreCommandCodec.put(out, restore);
+            case Command.Extension(var namespace, var kind, boolean needsStamp, Bytes payload) -> {
+                out.put(EXTENSION).put((byte) kind.ordinal()).put((byte) (needsStamp ? 1 : 0));
+                yield putKey(out, namespace.prefix()).put(payload.unsafeArray());
+            }
             case Command.RawDelete(Bytes key) -> out.put(RAW_DELETE).put(key.unsafeArray());
             case Command.RawPutAll(var entries) -> {
                 out.put(RAW_PUT_ALL).putInt(entries.size());
@@ -131,6 +139,7 @@ final class CommandCodec {
     static Command get(byte tag, ByteBuffer in) {
         return switch (tag) {
             case RestoreCommandCodec.RESTORE -> RestoreCommandCodec.get(in);
+            case EXTENSION -> getExtension(in);
             case RAW_PUT -> new Command.RawPut(getKey(in), getRest(in));
             case RAW_DELETE -> new Command.RawDelete(getRest(in));
             case RAW_PUT_ALL -> new Command.RawPutAll(getEntries(in));
@@ -168,6 +177,17 @@ final class CommandCodec {
             case CAS_DELETE_RANGE -> new Command.CasDeleteRange(getRange(in));
             default -> throw unknownTag("a Raft log entry", tag);
         };
+    }
+
+    private static Command getExtension(ByteBuffer in) {
+        Command.Extension.Kind[] kinds = Command.Extension.Kind.values();
+        byte kind = in.get();
+        byte needsStamp = in.get();
+        if (kind < 0 || kind >= kinds.length || (needsStamp & ~1) != 0) {
+            throw unknownTag("an extension's command in the Raft log", kind);
+        }
+        return new Command.Extension(
+                Namespace.withPrefix(getKey(in)), kinds[kind], needsStamp == 1, getRest(in));
     }
 
     private static int expirySize(ExpiryChange expiry) {

@@ -155,4 +155,12 @@ public sealed interface CommandResult {
 
     /** A key or range has changed since the transaction read it. Nothing changed. */
     record Aborted() implements TransactionResult {}
+
+    /**
+     * The result of a {@link Command.Extension}.
+     *
+     * @param retained is stored for deduplication, so it must be small
+     * @param details is empty in the result of a duplicate
+     */
+    record Opaque(Bytes retained, Bytes details) implements CommandResult {}
 }

@@ -189,7 +189,10 @@ public sealed interface RaftCommand {
     sealed interface ClientCommand extends RaftCommand {
         /** Returns whether this command renews leases. A leader prioritizes such commands. */
         default boolean isRenewal() {
-            return this instanceof Write(Command.RenewLeases _);
+            return this instanceof Write(Command command)
+                    && (command instanceof Command.RenewLeases
+                            || (command instanceof Command.Extension extension
+                                    && extension.kind() == Command.Extension.Kind.RENEWAL));
         }
     }
 

@@ -32,6 +32,7 @@ import java.util.stream.Stream;
  * 16 prepared       [u8 16][u64 1 if matched] n x [current version u64] n x [next version u64]
  * 17 committed      [u8 17][timestamp u64]
  * 18 aborted        [u8 18]
+ * 19 opaque         [u8 19][retained bytes]
  * </pre>
  */
 public final class ResultCodec {
@@ -53,6 +54,7 @@ public final class ResultCodec {
     private static final byte PREPARED = 16;
     private static final byte COMMITTED = 17;
     private static final byte ABORTED = 18;
+    private static final byte OPAQUE = 19;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -96,6 +98,7 @@ public final class ResultCodec {
                                     .toList());
             case CommandResult.Committed(long timestamp) -> of(COMMITTED, List.of(timestamp));
             case CommandResult.Aborted _ -> of(ABORTED, List.of());
+            case CommandResult.Opaque opaque -> of(OPAQUE, opaque.retained());
         };
     }
 
@@ -131,8 +134,8 @@ public final class ResultCodec {
         return Bytes.wrap(bound);
     }
 
-    private static byte[] of(byte kind, Bytes leaseId) {
-        return ByteBuffer.allocate(1 + leaseId.size()).put(kind).put(leaseId.unsafeArray()).array();
+    private static byte[] of(byte kind, Bytes bytes) {
+        return ByteBuffer.allocate(1 + bytes.size()).put(kind).put(bytes.unsafeArray()).array();
     }
 
     private static byte[] of(byte kind, List<Long> numbers) {
@@ -149,6 +152,9 @@ public final class ResultCodec {
     public static CommandResult decode(byte[] stored) {
         if (stored.length > 1 + Short.BYTES && stored[0] == PART_WRITTEN) {
             return parts(stored);
+        }
+        if (stored.length > 0 && stored[0] == OPAQUE) {
+            return new CommandResult.Opaque(Bytes.wrap(stored).slice(1), Bytes.EMPTY);
         }
         if (stored.length % Long.BYTES != 1) {
             throw corrupt();

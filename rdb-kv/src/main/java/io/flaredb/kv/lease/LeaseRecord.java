@@ -58,7 +58,7 @@ public record LeaseRecord(
      * Returns this lease with a grace period after an outage, or unchanged if it gets none. The
      * period is as long as the outage or the TTL, whichever is shorter, but at least 5 s.
      */
-    LeaseRecord extendedAfter(Outage outage) {
+    public LeaseRecord extendedAfter(Outage outage) {
         boolean renewedSince =
                 extensions == 0 && deadline.regionTimeMillis() - ttlMillis >= outage.endMillis();
         if (renewedSince || extensions >= MAX_EXTENSIONS) {

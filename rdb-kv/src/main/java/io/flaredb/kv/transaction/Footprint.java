@@ -44,6 +44,7 @@ public record Footprint(
             case Command.RawPut _,
                     Command.RawDelete _,
                     Command.Restore _,
+                    Command.Extension _,
                     Command.RawPutAll _,
                     Command.RawDeleteRange _,
                     Command.LeaseCommand _,

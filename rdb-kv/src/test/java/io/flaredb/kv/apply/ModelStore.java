@@ -63,6 +63,7 @@ final class ModelStore {
             case Command.CasPut(var key, var value, _) ->
                     new CommandResult.Swapped(write(key, version(key), value, highestDeleted));
             case Command.CasIncrement(var key, var delta, _) -> increment(key, delta);
+            case Command.Extension _ -> throw new UnsupportedOperationException();
             case Command.RejectEndedLease(var lease) -> new CommandResult.LeaseEnded(lease);
             case Command.RawDeleteRange(var range) -> {
                 raw.keySet().removeIf(range::contains);

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
@@ -82,6 +83,12 @@ class RaftCommandCodecTest {
                                         new CasStep.Swap(
                                                 LEASE, 1, KEY, new ExpiryChange.After(1))))),
                 new RaftCommand.Write(new Command.RejectEndedLease(LEASE)),
+                new RaftCommand.Write(
+                        new Command.Extension(
+                                Namespace.of("type", "name"),
+                                Command.Extension.Kind.RENEWAL,
+                                true,
+                                LEASE)),
                 new RaftCommand.Write(
                         new Command.Prepare(
                                 new UUID(1, -2),

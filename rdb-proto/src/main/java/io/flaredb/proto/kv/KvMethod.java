@@ -386,6 +386,50 @@ public final class KvMethod<Q, R> {
                     ResolveWriteResponse::hasRegionError,
                     ResolveWriteResponse::getRegionError);
 
+    public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_GET =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getExtensionGetMethod(),
+                    ExtensionRequest::getContext,
+                    ExtensionResponse::hasRegionError,
+                    ExtensionResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.EXTENSION_GET,
+                            BatchCommand::getExtensionGet,
+                            BatchCommand.Builder::setExtensionGet,
+                            BatchResponse::getExtensionGet,
+                            BatchResponse.Builder::setExtensionGet));
+
+    public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_SCAN =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getExtensionScanMethod(),
+                    ExtensionRequest::getContext,
+                    ExtensionResponse::hasRegionError,
+                    ExtensionResponse::getRegionError);
+
+    public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_WRITE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getExtensionWriteMethod(),
+                    ExtensionRequest::getContext,
+                    ExtensionResponse::hasRegionError,
+                    ExtensionResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.EXTENSION_WRITE,
+                            BatchCommand::getExtensionWrite,
+                            BatchCommand.Builder::setExtensionWrite,
+                            BatchResponse::getExtensionWrite,
+                            BatchResponse.Builder::setExtensionWrite));
+
+    public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_RENEW =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getExtensionRenewMethod(),
+                    ExtensionRequest::getContext,
+                    ExtensionResponse::hasRegionError,
+                    ExtensionResponse::getRegionError);
+
     /** The effect of a method, which determines when a client may retry it. */
     public enum Kind {
         /** Changes nothing. Always safe to retry. */

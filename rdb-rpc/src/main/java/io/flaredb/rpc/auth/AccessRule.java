@@ -66,6 +66,10 @@ public enum AccessRule {
         KEYS.appliesTo(FlareWatchGrpc.getWatchMethod(), FlareWatchGrpc.getWatchRegionMethod());
         KvMethod.values().forEach(method -> KEYS.appliesTo(method.descriptor()));
         ADMIN.appliesTo(
+                FlareKvGrpc.getExtensionGetMethod(),
+                FlareKvGrpc.getExtensionScanMethod(),
+                FlareKvGrpc.getExtensionWriteMethod(),
+                FlareKvGrpc.getExtensionRenewMethod(),
                 PlacementDriverGrpc.getAddMemberMethod(),
                 PlacementDriverGrpc.getRemoveMemberMethod(),
                 PlacementDriverGrpc.getTransferPdLeaderMethod(),

@@ -1,9 +1,9 @@
 package io.flaredb.server.heartbeat;
 
 import com.google.common.collect.Comparators;
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
@@ -17,6 +17,8 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.SortedSet;
+import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -120,9 +122,14 @@ final class AutoSplitter {
         if (middle == null) {
             return null;
         }
-        for (ByteString encoded :
-                settings.getProtectedPrefixesList()) { // sorted, so the shortest match is first
-            Bytes prefix = Bytes.wrap(encoded.toByteArray());
+        SortedSet<Bytes> prefixes = new TreeSet<>(); // the shortest match is first
+        settings.getProtectedPrefixesList()
+                .forEach(each -> prefixes.add(Bytes.wrap(each.toByteArray())));
+        Namespace namespace = Namespace.containing(middle);
+        if (namespace != null) {
+            prefixes.add(namespace.prefix());
+        }
+        for (Bytes prefix : prefixes) {
             if (middle.startsWith(prefix)) {
                 return Stream.of(prefix, KeyRange.startingWith(prefix).endExclusive())
                         .filter(edge -> hasKeysOnBothSides(range, edge))

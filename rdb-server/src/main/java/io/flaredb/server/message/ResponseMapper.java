@@ -147,6 +147,7 @@ public final class ResponseMapper {
                     CommandResult.BatchSwapped _,
                     CommandResult.BatchConflict _,
                     CommandResult.LeaseResult _,
+                    CommandResult.Opaque _,
                     CommandResult.TransactionResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
@@ -184,6 +185,7 @@ public final class ResponseMapper {
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _,
                     CommandResult.LeaseResult _,
+                    CommandResult.Opaque _,
                     CommandResult.TransactionResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
@@ -205,6 +207,7 @@ public final class ResponseMapper {
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _,
                     CommandResult.LeaseResult _,
+                    CommandResult.Opaque _,
                     CommandResult.TransactionResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
@@ -339,11 +342,19 @@ public final class ResponseMapper {
                     response.setNotApplied(NotApplied.getDefaultInstance());
             case CommandResult.Committed _, CommandResult.Aborted _ ->
                     response.setCommit(commit(result));
-            case CommandResult.LeasesRenewed _, CommandResult.Prepared _ ->
+            case CommandResult.LeasesRenewed _, CommandResult.Prepared _, CommandResult.Opaque _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
+    }
+
+    /** Returns the result of an extension's write. */
+    public static CommandResult.Opaque opaque(CommandResult result) {
+        if (result instanceof CommandResult.Opaque opaque) {
+            return opaque;
+        }
+        throw reusedRequestId(result);
     }
 
     /** Returns the result of a write that was applied, by this request or by an earlier attempt. */

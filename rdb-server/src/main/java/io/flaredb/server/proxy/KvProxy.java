@@ -118,7 +118,9 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         }
         int sizeBytes = ((Message) request).getSerializedSize();
         RequestMemoryBudget reserved =
-                budget.tryReserve(sizeBytes, method == KvMethod.LEASE_KEEP_ALIVE);
+                budget.tryReserve(
+                        sizeBytes,
+                        method == KvMethod.LEASE_KEEP_ALIVE || method == KvMethod.EXTENSION_RENEW);
         if (reserved == null) {
             responder.fail(
                     closed

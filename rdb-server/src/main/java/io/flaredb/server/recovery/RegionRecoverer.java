@@ -240,6 +240,7 @@ public final class RegionRecoverer {
                     Command.RawPutAll _,
                     Command.RawDelete _,
                     Command.Restore _,
+                    Command.Extension _,
                     Command.RawDeleteRange _ ->
                     Stream.empty();
         };

@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
@@ -145,6 +146,11 @@ public final class RangeChangeCoordinator implements AutoCloseable {
                     "key %s is already the start of region %s; choose a key inside a region"
                             .formatted(key, parent.id()));
         }
+        if (Namespace.isDividedAt(key)) {
+            throw new IllegalArgumentException(
+                    "key %s is inside the %s, which cannot be split; choose a key outside it"
+                            .formatted(key, Namespace.containing(key)));
+        }
         checkCanChange(parent);
         if (regions.hasLeaderlessChild(parent)) {
             throw RegionErrors.serverIsBusy();
@@ -155,6 +161,14 @@ public final class RangeChangeCoordinator implements AutoCloseable {
         ConfChangeCoordinator.checkNotMerging(region);
         region.checkNotRestoring();
         region.checkSpaceForData();
+    }
+
+    private static void checkKeepsNamespaceApart(Bytes boundary) {
+        Namespace namespace = Namespace.containing(boundary);
+        if (namespace != null) {
+            throw new IllegalArgumentException(
+                    "the %s has its own region, which cannot be merged".formatted(namespace));
+        }
     }
 
     private Region childOf(Region parent, Bytes key, boolean autoMerge) {
@@ -194,6 +208,7 @@ public final class RangeChangeCoordinator implements AutoCloseable {
                             target,
                             proposer -> {
                                 checkCanChange(target);
+                                checkKeepsNamespaceApart(target.range().endExclusive());
                                 return merges.merge(proposer, source);
                             });
             CHANGE_LOG.log("region {}: merged with region {}", target.id(), source);

@@ -23,6 +23,8 @@ sealed interface KeyScope {
             case Command.LeaseCommand _, Command.TransactionCommand _ ->
                     new Routing(new Keys(command.keys()));
             case Command.Restore _ -> new Routing(new Keys(command.keys()));
+            case Command.Extension extension ->
+                    new Anchored(extension.namespace().prefix(), List.of());
             case Command.RawPutAll _, Command.CasBatch _, Command.RejectEndedLease _ ->
                     new Keys(command.keys());
         };
@@ -99,7 +101,10 @@ sealed interface KeyScope {
         }
     }
 
-    /** The keys and ranges of a transaction. Only its anchor must be in the region. */
+    /**
+     * The keys and ranges of a transaction or of an extension. Only its anchor must be in the
+     * region.
+     */
     record Anchored(Bytes anchor, List<Access> accesses) implements KeyScope {
         /** Keys or a range, and the permission that they need. */
         record Access(KeyAccess permission, KeyScope keys) {}

@@ -144,6 +144,7 @@ final class KvAuthorizer {
                             CommandResult.BatchConflict _,
                             CommandResult.Incremented _,
                             CommandResult.NotAnInteger _,
+                            CommandResult.Opaque _,
                             CommandResult.Overflow _ ->
                             true;
                 };

@@ -52,14 +52,25 @@ sealed interface KvOperation<R> {
      *     operation always needs a read thread.
      * @param read performs the read, given the region's replica. It may block.
      * @param footprint the CAS keys whose intents the read must wait for
+     * @param delay postpones the read after ReadIndex; null for no delay
      */
     record Read<R>(
             KeyScope scope,
             int retainedBytes,
             @Nullable Function<RegionPeer, @Nullable R> fromMemory,
             Function<RegionPeer, R> read,
-            Footprint footprint)
+            Footprint footprint,
+            @Nullable Function<RegionPeer, CompletableFuture<?>> delay)
             implements KvOperation<R> {
+        Read(
+                KeyScope scope,
+                int retainedBytes,
+                @Nullable Function<RegionPeer, @Nullable R> fromMemory,
+                Function<RegionPeer, R> read,
+                Footprint footprint) {
+            this(scope, retainedBytes, fromMemory, read, footprint, null);
+        }
+
         Read(
                 KeyScope scope,
                 int retainedBytes,

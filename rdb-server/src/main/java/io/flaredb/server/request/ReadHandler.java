@@ -126,6 +126,10 @@ final class ReadHandler {
             request.fail(e);
             return;
         }
+        Function<RegionPeer, CompletableFuture<?>> delay = read.delay();
+        if (delay != null) {
+            readIndex = readIndex.thenCompose(_ -> delay.apply(checked.region()));
+        }
         if (readIndex.state() == Future.State.SUCCESS) {
             awaitIntents(checked, request, mayBlock);
             return;

@@ -37,6 +37,11 @@ public final class KvService implements BindableService {
         this.responseBudget = new ResponseMemoryBudget(maxUnsentBytes);
     }
 
+    /** Returns the budget for the unsent responses of all ports of the store. */
+    public ResponseMemoryBudget responseBudget() {
+        return responseBudget;
+    }
+
     @Override
     public ServerServiceDefinition bindService() {
         var service = ServerServiceDefinition.builder(FlareKvGrpc.getServiceDescriptor());

@@ -6,7 +6,7 @@ import java.util.concurrent.atomic.AtomicLong;
  * Bounds the memory of unsent responses across all connections. Responses accumulate when a client
  * stops reading or disappears without closing its connection. Thread-safe.
  */
-final class ResponseMemoryBudget {
+public final class ResponseMemoryBudget {
     private final AtomicLong usedBytes = new AtomicLong();
     private final long maxBytes;
 
@@ -15,19 +15,19 @@ final class ResponseMemoryBudget {
      *
      * @param maxBytes a soft limit: responses that are already being built may exceed it
      */
-    ResponseMemoryBudget(long maxBytes) {
+    public ResponseMemoryBudget(long maxBytes) {
         this.maxBytes = maxBytes;
     }
 
-    boolean hasCapacity() {
+    public boolean hasCapacity() {
         return usedBytes.get() < maxBytes;
     }
 
-    void reserve(long bytes) {
+    public void reserve(long bytes) {
         usedBytes.addAndGet(bytes);
     }
 
-    void release(long bytes) {
+    public void release(long bytes) {
         usedBytes.addAndGet(-bytes);
     }
 }

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * Adapts a unary gRPC call to the request handler. The response counts against the store's response
  * memory budget until it has been sent or the call is cancelled. Thread-safe.
  */
-final class UnaryResponder<R> implements Responder<R>, RequestContext {
+public final class UnaryResponder<R> implements Responder<R>, RequestContext {
     private static final long CLOSED = -1;
 
     private final ServerCallStreamObserver<R> call;
@@ -36,7 +36,8 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
      * Must be called on the call's event loop while gRPC is starting the call, because it installs
      * the call's handlers.
      */
-    UnaryResponder(ServerCallStreamObserver<R> call, Executor loop, ResponseMemoryBudget budget) {
+    public UnaryResponder(
+            ServerCallStreamObserver<R> call, Executor loop, ResponseMemoryBudget budget) {
         this.loop = loop;
         this.call = call;
         this.budget = budget;

@@ -37,7 +37,10 @@ public final class TrafficMeter {
                     KvMethod.CAS_DELETE_RANGE,
                     KvMethod.COMPARE_AND_SWAP,
                     KvMethod.COMPARE_AND_DELETE,
-                    KvMethod.COMMIT);
+                    KvMethod.COMMIT,
+                    KvMethod.EXTENSION_GET,
+                    KvMethod.EXTENSION_SCAN,
+                    KvMethod.EXTENSION_WRITE);
 
     /** Elections trigger extra heartbeats, whose short periods would give erratic rates. */
     private static final long MIN_PERIOD_MILLIS = 1_000;

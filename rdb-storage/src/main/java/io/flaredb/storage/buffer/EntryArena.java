@@ -33,6 +33,9 @@ final class EntryArena {
     /** The null address. */
     static final int NONE = -1;
 
+    /** An entry must fit in a chunk. */
+    static final int MAX_KEY_BYTES = 60 * 1024;
+
     private static final int CHUNK_SHIFT = 16;
     private static final int CHUNK_BYTES = 1 << CHUNK_SHIFT;
 
@@ -78,7 +81,7 @@ final class EntryArena {
     /**
      * Appends an entry and returns its address. If this method throws, no entry was appended.
      *
-     * @param change its key must be at most 60 KiB
+     * @param change its key must be at most {@link #MAX_KEY_BYTES}
      * @throws ArithmeticException if the arena has reached 2 GiB, excluding large values
      */
     int append(Mutation change, int previous) {

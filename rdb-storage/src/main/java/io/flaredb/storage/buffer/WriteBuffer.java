@@ -101,6 +101,16 @@ public final class WriteBuffer implements AutoCloseable {
         }
     }
 
+    /** Returns false if a key is too long for the buffer. Only extensions write such keys. */
+    public static boolean accepts(List<Mutation> changes) {
+        for (int i = 0; i < changes.size(); i++) {
+            if (changes.get(i).key().size() > EntryArena.MAX_KEY_BYTES) {
+                return false;
+            }
+        }
+        return true;
+    }
+
     /**
      * Adds the changes atomically. Blocks on a drain only if the buffer is full or an error
      * interrupted the previous batch.

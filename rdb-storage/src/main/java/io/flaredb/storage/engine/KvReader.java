@@ -160,7 +160,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         });
     }
 
-    private <T extends @Nullable Object> T atSnapshot(Function<MergedSnapshot, T> reader) {
+    <T extends @Nullable Object> T atSnapshot(Function<MergedSnapshot, T> reader) {
         return handle.<T>use(store -> {
             try (MergedSnapshot snapshot = store.mergedSnapshot()) {
                 return reader.apply(snapshot);
@@ -267,7 +267,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         byte @Nullable [] get(Bytes key);
     }
 
-    private enum Source {
+    enum Source {
         /** The write buffer and the row cache. */
         MEMORY,
         /** RocksDB as well. */
@@ -278,7 +278,7 @@ final class KvReader implements CasEvaluator.CommittedState {
      * @param neededBytes the length of the value's prefix that the caller needs; the result may be
      *     longer
      */
-    private byte @Nullable [] read(ColumnFamily family, Bytes key, int neededBytes, Source source) {
+    byte @Nullable [] read(ColumnFamily family, Bytes key, int neededBytes, Source source) {
         Mutation buffered = handle.buffered(family, key);
         if (buffered != null) {
             return buffered.stored();

@@ -24,7 +24,8 @@ import org.rocksdb.Slice;
  * deleted and overwritten entries and is coarse for memtables. Thread-safe; the methods block.
  */
 public final class RangeEstimator {
-    private static final List<ColumnFamily> FAMILIES = List.of(ColumnFamily.RAW, ColumnFamily.CAS);
+    private static final List<ColumnFamily> FAMILIES =
+            List.of(ColumnFamily.RAW, ColumnFamily.CAS, ColumnFamily.EXTENSIONS);
     private static final int SAMPLES = 256;
     private static final int SLICES = 8;
     private static final int MAX_BISECTIONS = 256;
@@ -81,11 +82,14 @@ public final class RangeEstimator {
     }
 
     private Estimate scan(KeyRange range, long limitBytes, List<Sample> samples) {
-        Estimate raw =
-                rocks.use(store -> scanFamily(store, ColumnFamily.RAW, range, limitBytes, samples));
-        Estimate cas =
-                rocks.use(store -> scanFamily(store, ColumnFamily.CAS, range, limitBytes, samples));
-        return raw.plus(cas);
+        Estimate total = new Estimate(0, 0, true);
+        for (ColumnFamily family : FAMILIES) {
+            total =
+                    total.plus(
+                            rocks.use(store ->
+                                    scanFamily(store, family, range, limitBytes, samples)));
+        }
+        return total;
     }
 
     private static Estimate scanFamily(

@@ -53,6 +53,7 @@ public final class StorageBatch implements AutoCloseable {
     private final ApplyState committedState;
     private final WriteSet writes = new WriteSet();
     private final CasEvaluator cas;
+    private final ExtensionBatch extensions;
     private final Map<Bytes, @Nullable Bytes> leases = new HashMap<>(); // null marks a deletion
     private Map<RegionId, ApplyState> neighbors = Map.of();
     private long appliedIndex;
@@ -70,6 +71,7 @@ public final class StorageBatch implements AutoCloseable {
         this.appliedIndex = committedState.appliedIndex();
         this.bounds = committedState.bounds();
         this.cas = new CasEvaluator(engine.reader(), committedState);
+        this.extensions = new ExtensionBatch(engine.extensions());
     }
 
     /**
@@ -236,6 +238,11 @@ public final class StorageBatch implements AutoCloseable {
         leases.put(leaseId, null);
     }
 
+    /** Returns the part of this batch that changes the entries of extensions. */
+    public ExtensionBatch extensions() {
+        return extensions;
+    }
+
     /** Returns the value of a region variable, including the changes of this batch. */
     public long variable(RegionVariable variable) {
         return cas.variable(variable);
@@ -363,6 +370,7 @@ public final class StorageBatch implements AutoCloseable {
         finished = true;
         ApplyState state = applyState();
         cas.addTo(writes);
+        extensions.changes().forEach(writes::add);
         leases.forEach((id, stored) ->
                 writes.add(
                         new Mutation(

@@ -69,6 +69,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
     private final RocksHandle rocks;
     private final RaftLogStore log;
     private final KvReader reader;
+    private final ExtensionStorage extensions;
     private final MetadataCache state = new MetadataCache();
     private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
@@ -82,6 +83,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
         this.rocks = rocks;
         this.log = log;
         this.reader = new KvReader(rocks);
+        this.extensions = new ExtensionStorage(reader);
         this.guard = new WriteFailureGuard(directory, options, rocks);
         this.space = new DiskSpaceMonitor(directory, options);
         this.replicas = new ReplicaStorage(this, rocks, log, guard, space);
@@ -406,6 +408,11 @@ public final class StorageEngine implements KvView, AutoCloseable {
     /** Returns the version and expiry of a CAS key, or {@link CasHeader#ABSENT}. */
     public CasHeader getHeader(Bytes key) {
         return reader.header(key);
+    }
+
+    /** Returns the reader for the entries of extensions. */
+    public ExtensionStorage extensions() {
+        return extensions;
     }
 
     /** Returns the stored form of a lease, or null if there is none. */

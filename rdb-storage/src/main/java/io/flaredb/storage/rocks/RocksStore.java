@@ -347,9 +347,10 @@ public final class RocksStore implements AutoCloseable {
      */
     public void writeWithoutWal(WriteSet writes) throws RocksDBException {
         WritePlan plan = plan(writes);
-        if (plan.tombstones().isEmpty()) {
+        if (plan.tombstones().isEmpty() && WriteBuffer.accepts(plan.mutations())) {
             buffered.add(plan.mutations());
         } else {
+            buffered.drain();
             writeThrough(plan, this::writeToMemory);
         }
     }

@@ -161,6 +161,11 @@ public final class BackendClusterClient implements ClusterClient {
         return detached(() -> backend.kv().locate(key, deadline).thenApply(RegionRef::range));
     }
 
+    @Override
+    public CompletableFuture<?> split(Bytes key, Deadline deadline) {
+        return detached(() -> backend.splitRegion(key, false, deadline));
+    }
+
     private <Q> KvSender senderFor(KvMethod<Q, ?> method, Q request, RegionContext user) {
         return switch (method.kind()) {
             case READ ->

@@ -100,6 +100,9 @@ public interface ClusterClient extends AutoCloseable {
     <Q, R> CompletableFuture<R> sendToRange(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline);
 
+    /** Splits a key's region at that key. The PD does not undo the split. */
+    CompletableFuture<?> split(Bytes key, Deadline deadline);
+
     /** Returns the range of a key's region. It may come from a cache and be outdated. */
     CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline);
 

@@ -1,0 +1,48 @@
+package io.flaredb.kv.extension;
+
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.engine.StorageBatch;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.ServiceLoader;
+import java.util.stream.Collectors;
+
+/** Passes the commands of one batch to their extensions. Confined to the apply thread. */
+public final class ExtensionExecutors {
+    private static final Map<String, StateMachineExtension> BY_TYPE =
+            ServiceLoader.load(
+                            StateMachineExtension.class,
+                            StateMachineExtension.class.getClassLoader())
+                    .stream()
+                    .map(ServiceLoader.Provider::get)
+                    .collect(
+                            Collectors.toUnmodifiableMap(
+                                    StateMachineExtension::type, each -> each));
+
+    private final StorageBatch batch;
+    private final Map<String, StateMachineExtension.BatchExecutor> started = new HashMap<>();
+
+    public ExtensionExecutors(StorageBatch batch) {
+        this.batch = batch;
+    }
+
+    /**
+     * Executes a command.
+     *
+     * @throws IllegalStateException if its extension is missing. The replica must then stop,
+     *     because the others may have executed the command.
+     */
+    public CommandResult execute(long index, Command.Extension command) {
+        Namespace namespace = command.namespace();
+        StateMachineExtension extension = BY_TYPE.get(namespace.type());
+        if (extension == null) {
+            throw new IllegalStateException(
+                    "the Raft log changes the %s, but this program lacks that extension; use the flaredb command"
+                            .formatted(namespace));
+        }
+        return started.computeIfAbsent(namespace.type(), _ -> extension.newExecutor(batch))
+                .execute(index, command);
+    }
+}

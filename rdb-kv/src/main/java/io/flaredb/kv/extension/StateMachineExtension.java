@@ -1,0 +1,31 @@
+package io.flaredb.kv.extension;
+
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.engine.StorageBatch;
+
+/**
+ * Executes the {@link Command.Extension} commands of one type of {@link Namespace}. Implementations
+ * are found with {@link java.util.ServiceLoader}, and every store of a cluster must have the same.
+ */
+public interface StateMachineExtension {
+    /** Returns the {@link Namespace#type} that this extension serves. */
+    String type();
+
+    /** Starts to execute the commands of one batch. */
+    BatchExecutor newExecutor(StorageBatch batch);
+
+    /** Confined to the apply thread. */
+    interface BatchExecutor {
+        /**
+         * Executes a command. It may change only the {@link StorageBatch#extensions} entries of the
+         * command's namespace. Those changes and the retained part of the result must not depend on
+         * how the log entries are grouped into batches.
+         *
+         * @param index identifies the log entry, which may have several commands
+         * @throws IllegalArgumentException if the command is invalid; it must then have no effect
+         */
+        CommandResult.Opaque execute(long index, Command.Extension command);
+    }
+}

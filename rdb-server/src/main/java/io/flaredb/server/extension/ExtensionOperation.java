@@ -1,0 +1,52 @@
+package io.flaredb.server.extension;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.region.RegionPeer;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** A validated request of an extension. Its functions return the payload of the response. */
+public sealed interface ExtensionOperation {
+    Permissions permissions();
+
+    /**
+     * The permissions that the caller needs.
+     *
+     * @param keys in the extension's own key space; a role's prefixes apply to them unchanged
+     */
+    record Permissions(boolean needsAdmin, List<KeyPermission> keys) {
+        /** Any authenticated caller has these. */
+        public static final Permissions NONE = new Permissions(false, List.of());
+
+        public static final Permissions ADMIN = new Permissions(true, List.of());
+    }
+
+    record KeyPermission(KeyAccess access, KeyRange range) {}
+
+    /**
+     * A read, which is linearizable unless the request allows a stale one.
+     *
+     * @param delay postpones the read; it must complete within a bounded time. Null for no delay.
+     * @param fromMemory tries the read without blocking, and returns null on a miss. Null if the
+     *     operation always needs a read thread.
+     */
+    record Query(
+            Permissions permissions,
+            @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
+            @Nullable Function<RegionPeer, @Nullable ByteString> fromMemory,
+            Function<RegionPeer, ByteString> read)
+            implements ExtensionOperation {}
+
+    /** A write, which the Raft log orders. */
+    record Update(
+            Permissions permissions,
+            Command.Extension command,
+            Function<CommandResult.Opaque, ByteString> response)
+            implements ExtensionOperation {}
+}

@@ -1,0 +1,36 @@
+package io.flaredb.server.extension;
+
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.server.expiry.DeadlineSource;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.List;
+import java.util.ServiceLoader;
+
+/**
+ * The part of an extension that runs outside the state machine. Implementations are found with
+ * {@link ServiceLoader}, and must be thread-safe.
+ *
+ * @see io.flaredb.kv.extension.StateMachineExtension
+ */
+public interface StoreExtension {
+    /** Returns new instances of the extensions on the class path. */
+    static List<StoreExtension> loadAll() {
+        return ServiceLoader.load(StoreExtension.class, StoreExtension.class.getClassLoader())
+                .stream()
+                .map(ServiceLoader.Provider::get)
+                .toList();
+    }
+
+    /** Returns the {@link Namespace#type} that this extension serves. */
+    String type();
+
+    /** Returns the deadlines that the store's expiry scheduler must track. */
+    DeadlineSource deadlines(StorageEngine engine);
+
+    /**
+     * Decodes and validates a request. Never blocks.
+     *
+     * @throws IllegalArgumentException if it is invalid
+     */
+    ExtensionOperation prepare(StorageEngine engine, ExtensionCall call);
+}

@@ -1,0 +1,142 @@
+package io.flaredb.server.request;
+
+import com.google.common.collect.Lists;
+import com.google.common.collect.Maps;
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.proto.kv.ExtensionRequest;
+import io.flaredb.proto.kv.ExtensionResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.extension.ExtensionCall;
+import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.extension.StoreExtension;
+import io.flaredb.server.message.KvRequestValidator;
+import io.flaredb.server.message.ResponseMapper;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionRouter;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** The entries of {@link KvOperations} that pass requests to extensions. Thread-safe. */
+final class ExtensionOperations {
+    private final StorageEngine engine;
+    private final KvAuthorizer authorizer;
+    private final RegionRouter router;
+    private final Map<String, StoreExtension> byType =
+            Maps.uniqueIndex(StoreExtension.loadAll(), StoreExtension::type);
+
+    ExtensionOperations(StorageEngine engine, KvAuthorizer authorizer, RegionRouter router) {
+        this.engine = engine;
+        this.authorizer = authorizer;
+        this.router = router;
+    }
+
+    void addTo(KvOperations table) {
+        for (var method :
+                List.of(
+                        KvMethod.EXTENSION_GET,
+                        KvMethod.EXTENSION_SCAN,
+                        KvMethod.EXTENSION_WRITE,
+                        KvMethod.EXTENSION_RENEW)) {
+            table.register(method, (request, caller) -> prepare(method, request, caller));
+        }
+    }
+
+    private KvOperation<ExtensionResponse> prepare(
+            KvMethod<?, ?> method, ExtensionRequest request, CallerIdentity caller) {
+        Namespace namespace = Namespace.withPrefix(KvRequestValidator.key(request.getKey()));
+        StoreExtension extension = byType.get(namespace.type());
+        if (extension == null) {
+            throw new IllegalArgumentException(
+                    "extension is \"%s\"; this store has %s"
+                            .formatted(namespace.type(), byType.keySet()));
+        }
+        boolean isAdmin = authorizer.privilegesOf(method, caller).isClusterAdmin();
+        ExtensionOperation operation =
+                extension.prepare(
+                        engine,
+                        new ExtensionCall(
+                                namespace, request.getPayload(), caller.userName(), isAdmin));
+        if (operation.permissions().needsAdmin()) {
+            authorizer.requireClusterAdmin(method, caller);
+        }
+        KeyScope scope =
+                new KeyScope.Anchored(
+                        namespace.prefix(),
+                        Lists.transform(
+                                operation.permissions().keys(), ExtensionOperations::accessOf));
+        return switch (operation) {
+            case ExtensionOperation.Query query when method.kind() == KvMethod.Kind.READ ->
+                    read(scope, request.getSerializedSize(), query);
+            case ExtensionOperation.Update update when method == methodOf(update.command()) ->
+                    write(scope, request.getRequestId(), update);
+            case ExtensionOperation.Query _, ExtensionOperation.Update _ ->
+                    throw new IllegalArgumentException(
+                            "the payload is not a request for " + method.name());
+        };
+    }
+
+    private static KeyScope.Anchored.Access accessOf(ExtensionOperation.KeyPermission permission) {
+        return new KeyScope.Anchored.Access(
+                permission.access(), new KeyScope.WholeRange(permission.range()));
+    }
+
+    private static KvMethod<?, ?> methodOf(Command.Extension command) {
+        return command.kind() == Command.Extension.Kind.RENEWAL
+                ? KvMethod.EXTENSION_RENEW
+                : KvMethod.EXTENSION_WRITE;
+    }
+
+    private static KvOperation<ExtensionResponse> read(
+            KeyScope scope, int sizeBytes, ExtensionOperation.Query query) {
+        Function<RegionPeer, @Nullable ByteString> fromMemory = query.fromMemory();
+        return new KvOperation.Read<>(
+                scope,
+                sizeBytes,
+                fromMemory == null ? null : wrapping(fromMemory),
+                region -> responseOf(query.read().apply(region), region),
+                Footprint.NONE,
+                query.delay());
+    }
+
+    private static Function<RegionPeer, @Nullable ExtensionResponse> wrapping(
+            Function<RegionPeer, @Nullable ByteString> fromMemory) {
+        return region -> {
+            ByteString payload = fromMemory.apply(region);
+            return payload == null ? null : responseOf(payload, region);
+        };
+    }
+
+    private KvOperation<ExtensionResponse> write(
+            KeyScope scope, RequestId id, ExtensionOperation.Update update) {
+        Function<CommandResult.Opaque, ByteString> response = update.response();
+        Bytes prefix = scope.firstKey();
+        return new KvOperation.Write<>(
+                KeyAccess.WRITE,
+                scope,
+                update.command(),
+                id,
+                0,
+                (result, _) ->
+                        responseOf(
+                                response.apply(ResponseMapper.opaque(result)),
+                                router.findLed(prefix)));
+    }
+
+    private static ExtensionResponse responseOf(ByteString payload, @Nullable RegionPeer region) {
+        return ExtensionResponse.newBuilder()
+                .setPayload(payload)
+                .setTerm(region == null ? 0 : region.state().term())
+                .build();
+    }
+}

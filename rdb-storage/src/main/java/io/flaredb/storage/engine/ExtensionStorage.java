@@ -1,0 +1,77 @@
+package io.flaredb.storage.engine;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.rocks.EntryCursor;
+import io.flaredb.storage.rocks.MergedSnapshot;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads the committed entries of extensions. Each call sees one point in time; {@link #atSnapshot}
+ * extends that to several calls. Thread-safe.
+ */
+public final class ExtensionStorage implements ExtensionReader {
+    private static final ColumnFamily FAMILY = ColumnFamily.EXTENSIONS;
+
+    private final KvReader reader;
+
+    ExtensionStorage(KvReader reader) {
+        this.reader = reader;
+    }
+
+    @Override
+    public byte @Nullable [] get(Bytes key) {
+        return reader.read(FAMILY, key, Integer.MAX_VALUE, KvReader.Source.ALL);
+    }
+
+    /** Never blocks. Returns null if the key is absent or the read would need RocksDB. */
+    public byte @Nullable [] getFromMemory(Bytes key) {
+        return reader.read(FAMILY, key, Integer.MAX_VALUE, KvReader.Source.MEMORY);
+    }
+
+    @Override
+    public void scan(KeyRange range, Visitor visitor) {
+        var _ =
+                atSnapshot(snapshot -> {
+                    snapshot.scan(range, visitor);
+                    return true;
+                });
+    }
+
+    /** Returns the first namespace that has an entry in a range, or null if there is none. */
+    public @Nullable Namespace firstNamespace(KeyRange range) {
+        List<Bytes> first = new ArrayList<>();
+        scan(range, (key, _) -> !first.add(key));
+        return first.isEmpty() ? null : Namespace.containing(first.getFirst());
+    }
+
+    /** Runs a query on a snapshot, which is valid only during the call. */
+    public <T> T atSnapshot(Function<ExtensionReader, T> query) {
+        return reader.atSnapshot(snapshot -> query.apply(new SnapshotView(snapshot)));
+    }
+
+    private record SnapshotView(MergedSnapshot snapshot) implements ExtensionReader {
+        @Override
+        public byte @Nullable [] get(Bytes key) {
+            return snapshot.get(FAMILY, key);
+        }
+
+        @Override
+        public void scan(KeyRange range, Visitor visitor) {
+            if (range.isEmpty()) {
+                return;
+            }
+            try (EntryCursor cursor = snapshot.cursor(FAMILY, range, false)) {
+                boolean wanted = true;
+                while (wanted && cursor.next()) {
+                    wanted = visitor.visit(Bytes.wrap(cursor.key()), cursor.value());
+                }
+            }
+        }
+    }
+}
