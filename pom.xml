@@ -34,6 +34,7 @@
     <module>rdb-embedded</module>
     <module>rdb-console</module>
     <module>rdb-node</module>
+    <module>rdb-etcd</module>
     <module>tools/bench</module>
     <module>rdb-cli</module>
     <module>tools/fuzz</module>
@@ -181,6 +182,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-node</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-etcd</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -78,6 +78,7 @@ class ArchitectureTest {
                         "client",
                         "embedded",
                         "console",
+                        "etcd",
                         "bench",
                         "cli");
     }
@@ -98,8 +99,9 @@ class ArchitectureTest {
         "embedded, 'bytes proto net rpc storage pd server client'",
         "console, 'bytes net rpc client'",
         "node,     'bytes proto net rpc storage pd server console'",
+        "etcd,     'bytes proto net rpc storage kv server'",
         "bench,    'bytes client'",
-        "cli,      'bytes proto net cert rpc storage pd server client embedded node bench'"
+        "cli,      'bytes proto net cert rpc storage pd server client embedded node etcd bench'"
     })
     void moduleDependsOnlyOnLowerModules(String module, String lowerModules) {
         Set<String> allowed =
@@ -251,7 +253,7 @@ class ArchitectureTest {
                 .that()
                 .resideInAPackage("io.flaredb.cli..")
                 .and()
-                .haveNameNotMatching(".*[.](Pd|Server)Command")
+                .haveNameNotMatching(".*[.]((Pd|Server)Command|EtcdOptions)")
                 .should()
                 .dependOnClassesThat()
                 .haveNameMatching(".*[.](PlacementDriverServer|PdNode|StoreServer|StoreNode)")
@@ -369,7 +371,8 @@ class ArchitectureTest {
     }
 
     private static Stream<JavaClass> handWritten() {
-        return product.stream().filter(type -> !moduleOf(type).equals("proto"));
+        return product.stream()
+                .filter(type -> !type.getPackageName().matches("io.flaredb(.etcd)?.proto.*"));
     }
 
     private static String moduleOf(JavaClass type) {

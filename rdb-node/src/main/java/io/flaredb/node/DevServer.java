@@ -60,6 +60,11 @@ public final class DevServer implements AutoCloseable {
         return store.address();
     }
 
+    /** Returns the store, through which other ports of the process send their requests. */
+    public StoreServer store() {
+        return store;
+    }
+
     public long clusterId() {
         return pd.clusterId();
     }

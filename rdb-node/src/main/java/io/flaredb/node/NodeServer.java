@@ -210,6 +210,11 @@ public final class NodeServer implements AutoCloseable {
         return store.node().assignedIdentity();
     }
 
+    /** Returns the store, through which other ports of the process send their requests. */
+    public StoreServer store() {
+        return store;
+    }
+
     public ServerAddress addresses() {
         return store.addresses();
     }

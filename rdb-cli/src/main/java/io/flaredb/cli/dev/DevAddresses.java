@@ -35,7 +35,7 @@ final class DevAddresses {
         return List.copyOf(addresses);
     }
 
-    private static HostAndPort offset(HostAndPort first, int index, int count) {
+    static HostAndPort offset(HostAndPort first, int index, int count) {
         if (first.port() + count - 1 > MAX_PORT) {
             throw new IllegalArgumentException(
                     "address %s leaves too few ports for %d nodes; the highest port is %d"

@@ -1,10 +1,12 @@
 package io.flaredb.cli.dev;
 
+import com.google.common.collect.Maps;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.daemon.AddressOptions;
 import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
+import io.flaredb.cli.daemon.EtcdOptions;
 import io.flaredb.cli.daemon.InitialRegionsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.SchedulingFlags;
@@ -81,6 +83,7 @@ public final class DevCommand extends DaemonCommand {
 
     @Mixin private StorageFlags storageFlags;
     @Mixin private WatchFlags watchFlags;
+    @Mixin private EtcdOptions etcd;
     @Mixin private InitialRegionsOption initialRegions;
     @Mixin private ReplicationOptions replication;
 
@@ -88,6 +91,7 @@ public final class DevCommand extends DaemonCommand {
 
     @Override
     protected void checkOptions() {
+        var _ = etcd.parse();
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
             directory.checkSingleProcessLayout();
@@ -138,16 +142,18 @@ public final class DevCommand extends DaemonCommand {
                         options,
                         scheduling.applyTo(PdOptions.defaults()).withEnvironment(environment),
                         daemon::fail);
+        EtcdOptions.Started etcdServers = etcd.start(server.store(), server::close);
         printConsoleUrl(httpAddress());
         return started(
-                "pd %s store %s cluster %s"
+                "pd %s store %s cluster %s%s"
                         .formatted(
                                 server.pdAddress(),
                                 server.storeAddress(),
-                                Long.toUnsignedString(server.clusterId())),
+                                Long.toUnsignedString(server.clusterId()),
+                                etcdServers.describe()),
                 List.of(server.pdAddress()),
                 dataDir,
-                server::close);
+                () -> etcdServers.close(server::close));
     }
 
     /** Returns the addresses of the PD. On all interfaces, it advertises the host of the store. */
@@ -190,6 +196,8 @@ public final class DevCommand extends DaemonCommand {
             Daemon daemon) {
         List<String> arguments = nodeArguments(addresses);
         List<String> httpArguments = IntStream.range(0, nodes).mapToObj(http::argument).toList();
+        List<List<String>> etcdArguments =
+                IntStream.range(0, nodes).mapToObj(this::etcdArguments).toList();
         int replicas = Math.min(nodes, InitCommand.DEFAULT_REPLICAS);
         int pdMembers = replicas == InitCommand.DEFAULT_REPLICAS ? replicas : 1;
         InitClient init =
@@ -203,6 +211,7 @@ public final class DevCommand extends DaemonCommand {
             for (int i = 0; i < nodes; i++) {
                 List<String> own = new ArrayList<>(arguments);
                 own.add(httpArguments.get(i));
+                own.addAll(etcdArguments.get(i));
                 own.addAll(logOptions.auditArguments("node-" + (i + 1)));
                 cluster.startNode(addresses.get(i), directory.node(i + 1), own);
             }
@@ -220,6 +229,17 @@ public final class DevCommand extends DaemonCommand {
         return new Daemon.Servers(
                 readyLine(cluster.readyLineFields(), cluster.httpAddresses(), dataDir),
                 cluster::close);
+    }
+
+    /** Gives the nodes consecutive ports for each key space. */
+    private List<String> etcdArguments(int node) {
+        try {
+            return EtcdOptions.arguments(
+                    Maps.transformValues(
+                            etcd.parse(), first -> DevAddresses.offset(first, node, nodes)));
+        } catch (IllegalArgumentException e) {
+            throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+        }
     }
 
     /**

@@ -6,6 +6,7 @@ import io.flaredb.cli.daemon.AddressOptions;
 import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.DataLossOption;
+import io.flaredb.cli.daemon.EtcdOptions;
 import io.flaredb.cli.daemon.LabelsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.SchedulingFlags;
@@ -59,6 +60,7 @@ public final class NodeCommand extends DaemonCommand {
     @Mixin private SchedulingFlags scheduling;
     @Mixin private StorageFlags storageFlags;
     @Mixin private WatchFlags watchFlags;
+    @Mixin private EtcdOptions etcd;
     @Mixin private ReplicationOptions replication;
 
     @Option(
@@ -72,6 +74,7 @@ public final class NodeCommand extends DaemonCommand {
     @Override
     protected void checkOptions() {
         parseJoinList(join);
+        var _ = etcd.parse();
         new NodeDirectory(dataDir).checkLayout();
     }
 
@@ -105,14 +108,16 @@ public final class NodeCommand extends DaemonCommand {
                         labels.applyTo(replication.applyTo(storeOptions)),
                         scheduling.applyTo(PdOptions.defaults().withEnvironment(environment)),
                         daemon::fail);
+        EtcdOptions.Started etcdServers = etcd.start(node.store(), node::close);
         return started(
-                "%s store %s cluster %s"
+                "%s store %s cluster %s%s"
                         .formatted(
                                 AddressOptions.describe(node.addresses()),
                                 Long.toUnsignedString(node.identity().storeId()),
-                                Long.toUnsignedString(node.identity().clusterId())),
+                                Long.toUnsignedString(node.identity().clusterId()),
+                                etcdServers.describe()),
                 List.of(node.addresses().advertised(), node.addresses().local()),
                 dataDir,
-                node::close);
+                () -> etcdServers.close(node::close));
     }
 }

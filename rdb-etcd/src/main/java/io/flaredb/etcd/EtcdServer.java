@@ -1,0 +1,111 @@
+package io.flaredb.etcd;
+
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.service.CallBinder;
+import io.flaredb.etcd.service.EtcdKvService;
+import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.rpc.EventLoops;
+import io.flaredb.rpc.RpcServer;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreServer;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Serves one etcd key space on its own port, through a store of this process. Thread-safe. */
+public final class EtcdServer implements AutoCloseable {
+    /** The name of a key space for which the operator has chosen none. */
+    public static final String DEFAULT_NAME = "default";
+
+    private static final Logger LOG = LoggerFactory.getLogger(EtcdServer.class);
+
+    private static final Duration STOP_GRACE = Duration.ofSeconds(2);
+    private static final Duration SPLIT_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration SPLIT_RETRY_DELAY = Duration.ofMillis(500);
+
+    private final StoreNode node;
+    private final Namespace namespace;
+    private final RpcServer server;
+    private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
+
+    private EtcdServer(StoreServer store, String name, HostAndPort address) {
+        node = store.node();
+        namespace = namespaceOf(name);
+        EventLoops loops = new EventLoops();
+        KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
+        CallBinder binder = new CallBinder(loops, store.responseBudget());
+        server =
+                RpcServer.start(
+                        address,
+                        store.options().environment(),
+                        List.of(
+                                new EtcdKvService(keySpace, binder),
+                                new EtcdLeaseService(keySpace, binder)),
+                        STOP_GRACE,
+                        loops);
+    }
+
+    /**
+     * Starts to serve a key space, which is created if it does not exist. Waits a few seconds for
+     * the key space to get its own region. If that takes longer, it shares a region meanwhile.
+     *
+     * @param address port 0 selects a free port
+     * @throws IllegalArgumentException if the name is invalid
+     * @throws io.flaredb.rpc.CannotListenException if the address is in use
+     */
+    public static EtcdServer start(StoreServer store, String name, HostAndPort address) {
+        EtcdServer started = new EtcdServer(store, name, address);
+        started.isolate();
+        started.isolated
+                .copy()
+                .completeOnTimeout(false, SPLIT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                .join();
+        started.server.becomeReady();
+        return started;
+    }
+
+    /**
+     * Returns the namespace of a key space.
+     *
+     * @throws IllegalArgumentException if the name is invalid
+     */
+    public static Namespace namespaceOf(String name) {
+        return Namespace.of(KeySpaceLayout.TYPE, name);
+    }
+
+    private void isolate() {
+        if (isolated.isDone()) {
+            return;
+        }
+        node.isolate(namespace, Deadline.after(SPLIT_TIMEOUT))
+                .whenComplete((_, error) -> {
+                    if (error == null) {
+                        isolated.complete(true);
+                        return;
+                    }
+                    LOG.debug("the {} has no region of its own yet", namespace, error);
+                    CompletableFuture.delayedExecutor(
+                                    SPLIT_RETRY_DELAY.toMillis(), TimeUnit.MILLISECONDS)
+                            .execute(this::isolate);
+                });
+    }
+
+    /** Returns the listen address with the port that was actually bound. */
+    public HostAndPort address() {
+        return server.address();
+    }
+
+    /** Stops serving. Call it before the store closes. */
+    @Override
+    public void close() {
+        isolated.complete(false);
+        server.close();
+    }
+}

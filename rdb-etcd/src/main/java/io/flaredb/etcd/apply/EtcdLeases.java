@@ -1,0 +1,153 @@
+package io.flaredb.etcd.apply;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.proto.DueWork;
+import io.flaredb.etcd.proto.LeaseCaller;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrantResponse;
+import io.flaredb.etcd.proto.LeaseRenewal;
+import io.flaredb.etcd.proto.RenewedLeases;
+import io.flaredb.kv.command.Outage;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.storage.cas.KeyExpiry;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Executes the lease commands of a key space. Deadlines, owners and grace periods are those of
+ * FlareDB's own leases. Unlike there, the end of a lease deletes its keys in the same log entry.
+ */
+final class EtcdLeases {
+    private static final long MIN_TTL_SECONDS = 2;
+    private static final long MAX_TTL_SECONDS = 9_000_000_000L;
+
+    private final KeySpaceUpdate update;
+    private final LeaseCaller caller;
+
+    EtcdLeases(KeySpaceUpdate update, LeaseCaller caller) {
+        this.update = update;
+        this.caller = caller;
+    }
+
+    LeaseGrantResponse grant(LeaseGrantRequest request) {
+        if (request.getTTL() > MAX_TTL_SECONDS) {
+            throw EtcdError.LEASE_TTL_TOO_LARGE.exception();
+        }
+        if (update.reader().lease(request.getID()) != null) {
+            throw EtcdError.LEASE_EXISTS.exception();
+        }
+        long count = update.state().getLeaseCount();
+        if (count >= update.limits().leases()) {
+            throw EtcdException.limitExceeded(
+                    "the key space has %d leases, which is the maximum; revoke some"
+                            .formatted(count));
+        }
+        long ttl = Math.max(MIN_TTL_SECONDS, request.getTTL());
+        update.state().setLeaseCount(count + 1);
+        restart(request.getID(), TimeUnit.SECONDS.toMillis(ttl), caller.getUser());
+        return LeaseGrantResponse.newBuilder().setID(request.getID()).setTTL(ttl).build();
+    }
+
+    RenewedLeases renew(LeaseRenewal renewal) {
+        List<@Nullable LeaseRecord> leases = new ArrayList<>();
+        renewal.getIdsList().forEach(id -> leases.add(findAccessible(id)));
+        RenewedLeases.Builder renewed = RenewedLeases.newBuilder();
+        for (int i = 0; i < leases.size(); i++) {
+            LeaseRecord lease = leases.get(i);
+            if (lease != null) {
+                restart(renewal.getIds(i), lease.ttlMillis(), lease.owner());
+            }
+            renewed.addTtls(lease == null ? 0 : TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
+        }
+        return renewed.build();
+    }
+
+    void revoke(long id) {
+        LeaseRecord lease = findAccessible(id);
+        if (lease == null) {
+            throw EtcdError.LEASE_NOT_FOUND.exception();
+        }
+        if (!tryEnd(id, lease)) {
+            throw EtcdError.TOO_MANY_REQUESTS.exception();
+        }
+    }
+
+    /** Each write of a lease's record puts it back in the leader's deadline queue. */
+    void expire(DueWork work) {
+        Outage outage = new Outage(work.getOutageEndMs(), work.getOutageDurationMs());
+        long nowMillis = update.regionTimeMillis();
+        for (long id : work.getLeaseIdsList()) {
+            LeaseRecord lease = update.reader().lease(id);
+            if (lease == null || !lease.deadline().hasPassed(nowMillis)) {
+                continue;
+            }
+            LeaseRecord extended = MvccReader.hasEnded(lease) ? lease : lease.extendedAfter(outage);
+            if (!extended.deadline().hasPassed(nowMillis)) {
+                update.writer().putLease(id, extended);
+            } else if (!tryEnd(id, lease)) {
+                update.writer().putLease(id, lease);
+            }
+        }
+    }
+
+    private @Nullable LeaseRecord findAccessible(long id) {
+        LeaseRecord lease = update.reader().liveLease(id);
+        if (lease != null && !lease.isAccessibleTo(caller.getAdmin() ? null : caller.getUser())) {
+            throw EtcdError.PERMISSION_DENIED.exception();
+        }
+        return lease;
+    }
+
+    private void restart(long id, long ttlMillis, String owner) {
+        var deadline = KeyExpiry.Deadline.after(update.regionTimeMillis(), ttlMillis);
+        update.writer().putLease(id, new LeaseRecord(ttlMillis, deadline, 0, owner));
+    }
+
+    /**
+     * Ends a lease, and deletes its keys in one revision. If they exceed a whole allowance, later
+     * entries delete the rest. Returns false, without a change, if the keys need a new allowance.
+     */
+    private boolean tryEnd(long id, LeaseRecord lease) {
+        DeleteAllowance allowance = update.deletes();
+        List<ByteString> keys = new ArrayList<>();
+        long[] sizeBytes = {0};
+        update.reader()
+                .scanAttachedKeys(
+                        id,
+                        key -> {
+                            keys.add(key);
+                            sizeBytes[0] += DeleteAllowance.sizeOf(key);
+                            return sizeBytes[0] <= allowance.remainingBytes();
+                        });
+        boolean isComplete = keys.isEmpty() || sizeBytes[0] <= allowance.remainingBytes();
+        if (!isComplete && !allowance.isUnused()) {
+            return false;
+        }
+        allowance.use(sizeBytes[0]);
+        delete(keys);
+        if (isComplete) {
+            update.writer().deleteLease(id);
+            update.state().setLeaseCount(update.state().getLeaseCount() - 1);
+        } else {
+            update.writer().putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
+        }
+        return true;
+    }
+
+    private void delete(List<ByteString> keys) {
+        ChangePosition position = ChangePosition.after(update.state().getRevision());
+        for (ByteString key : keys) {
+            update.writer()
+                    .delete(position, Objects.requireNonNull(update.reader().get(key, position)));
+            update.state().setRevision(position.revision());
+            position = position.next();
+        }
+    }
+}

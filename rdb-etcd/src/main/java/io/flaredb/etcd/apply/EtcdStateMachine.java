@@ -1,0 +1,121 @@
+package io.flaredb.etcd.apply;
+
+import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.mvcc.ReadBudget;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.extension.StateMachineExtension;
+import io.flaredb.storage.engine.StorageBatch;
+
+/** Executes the log entries of etcd key spaces. Thread-safe. */
+public final class EtcdStateMachine implements StateMachineExtension {
+    private final ApplyLimits limits;
+
+    public EtcdStateMachine() {
+        this(ApplyLimits.DEFAULT);
+    }
+
+    EtcdStateMachine(ApplyLimits limits) {
+        this.limits = limits;
+    }
+
+    @Override
+    public String type() {
+        return KeySpaceLayout.TYPE;
+    }
+
+    @Override
+    public BatchExecutor newExecutor(StorageBatch batch) {
+        return new Executor(batch, limits);
+    }
+
+    private static final class Executor implements BatchExecutor {
+        private final StorageBatch batch;
+        private final ApplyLimits limits;
+        private long responseBytes;
+        private long entryIndex = -1;
+        private DeleteAllowance deletes;
+
+        Executor(StorageBatch batch, ApplyLimits limits) {
+            this.batch = batch;
+            this.limits = limits;
+            this.deletes = new DeleteAllowance(limits.deleteBytes());
+        }
+
+        @Override
+        public CommandResult.Opaque execute(long index, Command.Extension command) {
+            if (index != entryIndex) {
+                entryIndex = index;
+                deletes = new DeleteAllowance(limits.deleteBytes());
+            }
+            KeySpaceRequest request =
+                    Payloads.parse(
+                            KeySpaceRequest.parser(),
+                            UnsafeByteOperations.unsafeWrap(command.payload().unsafeArray()));
+            KeySpaceUpdate update = new KeySpaceUpdate(batch, command.namespace(), limits, deletes);
+            try {
+                CommandResult.Opaque result = execute(request, update);
+                update.saveState();
+                return result;
+            } catch (EtcdException e) {
+                return retain(e.toResponse());
+            }
+        }
+
+        private CommandResult.Opaque execute(KeySpaceRequest request, KeySpaceUpdate update) {
+            KeySpaceResponse.Builder response = KeySpaceResponse.newBuilder();
+            EtcdLeases leases = new EtcdLeases(update, request.getCaller());
+            switch (request.getRequestCase()) {
+                case PUT, DELETE_RANGE, TXN -> {
+                    return write(request, update);
+                }
+                case COMPACT -> new HistorySweeper(update).compact(request.getCompact());
+                case LEASE_GRANT -> response.setLeaseGrant(leases.grant(request.getLeaseGrant()));
+                case LEASE_REVOKE -> leases.revoke(request.getLeaseRevoke().getID());
+                case LEASE_RENEWAL ->
+                        response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
+                case DUE_WORK -> {
+                    leases.expire(request.getDueWork());
+                    if (request.getDueWork().getSweep()) {
+                        new HistorySweeper(update).step();
+                    }
+                }
+                default ->
+                        throw new IllegalArgumentException(
+                                "request is " + request.getRequestCase() + "; it must be a write");
+            }
+            return retain(response.setRevision(update.state().getRevision()).build());
+        }
+
+        /** A large response is left to a replay on a read thread, which only the leader runs. */
+        private CommandResult.Opaque write(KeySpaceRequest request, KeySpaceUpdate update) {
+            long revision = update.state().getRevision();
+            long remainingBytes = Math.max(0, limits.batchResponseBytes() - responseBytes);
+            KeySpaceResponse response =
+                    update.write(
+                            request,
+                            new ReadBudget(
+                                    limits.scannedKeys(),
+                                    Math.min(limits.responseBytes(), remainingBytes)));
+            Bytes details = response == null ? Bytes.EMPTY : encode(response);
+            responseBytes += details.size();
+            return new CommandResult.Opaque(
+                    encode(KeySpaceResponse.newBuilder().setReplayRevision(revision).build()),
+                    details);
+        }
+
+        private static CommandResult.Opaque retain(KeySpaceResponse response) {
+            return new CommandResult.Opaque(encode(response), Bytes.EMPTY);
+        }
+
+        private static Bytes encode(KeySpaceResponse response) {
+            return Bytes.wrap(response.toByteArray());
+        }
+    }
+}

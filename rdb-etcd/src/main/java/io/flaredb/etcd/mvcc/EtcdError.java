@@ -1,0 +1,41 @@
+package io.flaredb.etcd.mvcc;
+
+import io.grpc.Status;
+
+/** The errors of etcd's API. Go clients compare the exact text. */
+public enum EtcdError {
+    EMPTY_KEY(Status.INVALID_ARGUMENT, "key is not provided"),
+    KEY_NOT_FOUND(Status.INVALID_ARGUMENT, "key not found"),
+    VALUE_PROVIDED(Status.INVALID_ARGUMENT, "value is provided"),
+    LEASE_PROVIDED(Status.INVALID_ARGUMENT, "lease is provided"),
+    DUPLICATE_KEY(Status.INVALID_ARGUMENT, "duplicate key given in txn request"),
+    TOO_MANY_OPERATIONS(Status.INVALID_ARGUMENT, "too many operations in txn request"),
+    INVALID_SORT_OPTION(Status.INVALID_ARGUMENT, "invalid sort option"),
+    REQUEST_TOO_LARGE(Status.INVALID_ARGUMENT, "request is too large"),
+    COMPACTED(Status.OUT_OF_RANGE, "mvcc: required revision has been compacted"),
+    FUTURE_REVISION(Status.OUT_OF_RANGE, "mvcc: required revision is a future revision"),
+    LEASE_TTL_TOO_LARGE(Status.OUT_OF_RANGE, "too large lease TTL"),
+    LEASE_NOT_FOUND(Status.NOT_FOUND, "requested lease not found"),
+    LEASE_EXISTS(Status.FAILED_PRECONDITION, "lease already exists"),
+    PERMISSION_DENIED(Status.PERMISSION_DENIED, "permission denied"),
+    INVALID_AUTH_TOKEN(Status.UNAUTHENTICATED, "invalid auth token"),
+    NO_LEADER(Status.UNAVAILABLE, "no leader"),
+    TIMED_OUT(Status.UNAVAILABLE, "request timed out"),
+    TOO_MANY_REQUESTS(Status.RESOURCE_EXHAUSTED, "too many requests"),
+    NO_SPACE(Status.RESOURCE_EXHAUSTED, "mvcc: database space exceeded");
+
+    @SuppressWarnings("ImmutableEnumChecker") // a Status is immutable
+    private final Status status;
+
+    EtcdError(Status status, String text) {
+        this.status = status.withDescription("etcdserver: " + text);
+    }
+
+    public Status status() {
+        return status;
+    }
+
+    public EtcdException exception() {
+        return new EtcdException(status);
+    }
+}

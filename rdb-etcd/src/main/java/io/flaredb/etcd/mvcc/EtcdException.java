@@ -1,0 +1,44 @@
+package io.flaredb.etcd.mvcc;
+
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.RequestError;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+
+/** An expected failure of a request, with the status that the client receives. */
+public final class EtcdException extends StatusRuntimeException {
+    private static final long serialVersionUID = 1;
+    private static final String LIMIT_PREFIX = "flaredb: ";
+
+    public EtcdException(Status status) {
+        super(status);
+    }
+
+    public EtcdException(RequestError error) {
+        this(Status.fromCodeValue(error.getCode()).withDescription(error.getMessage()));
+    }
+
+    /** Reports that a request exceeds a limit that etcd does not have. */
+    public static EtcdException limitExceeded(String message) {
+        return new EtcdException(Status.RESOURCE_EXHAUSTED.withDescription(LIMIT_PREFIX + message));
+    }
+
+    /** Returns whether a status comes from {@link #limitExceeded}. */
+    public static boolean isLimit(Status status) {
+        return String.valueOf(status.getDescription()).startsWith(LIMIT_PREFIX);
+    }
+
+    public KeySpaceResponse toResponse() {
+        return KeySpaceResponse.newBuilder()
+                .setError(
+                        RequestError.newBuilder()
+                                .setCode(getStatus().getCode().value())
+                                .setMessage(String.valueOf(getStatus().getDescription())))
+                .build();
+    }
+
+    @Override
+    public synchronized Throwable fillInStackTrace() {
+        return this;
+    }
+}

@@ -1,0 +1,131 @@
+package io.flaredb.etcd.mvcc;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
+import java.nio.ByteBuffer;
+
+/**
+ * The storage keys of one key space. Each starts with the namespace's prefix. Numbers are
+ * big-endian.
+ *
+ * <pre>
+ * 'a' [lease i64][key]             empty: the key is attached to the lease
+ * 'c' [revision i64][ordinal i32]  KeyChange: the history, which has the only copy of each value
+ * 'h' [key]                        KeyChange without key and value: the key's last change
+ * 'l' [lease i64]                  LeaseRecord
+ * 's'                              KeySpaceState
+ * </pre>
+ */
+public record KeySpaceLayout(Namespace namespace) {
+    /** The {@link Namespace#type} of etcd key spaces. */
+    public static final String TYPE = "etcd";
+
+    private static final byte ATTACHMENT = 'a';
+    private static final byte CHANGE = 'c';
+    private static final byte HEAD = 'h';
+    private static final byte LEASE = 'l';
+    private static final byte STATE = 's';
+
+    private static final ByteString NO_END = ByteString.copyFrom(new byte[1]);
+
+    /** Converts the {@code key} and {@code range_end} of a request. */
+    public static KeyRange rangeOf(ByteString key, ByteString rangeEnd) {
+        Bytes start = Bytes.wrap(key.toByteArray());
+        if (rangeEnd.isEmpty()) {
+            return new KeyRange(start, start.next());
+        }
+        return new KeyRange(
+                start, rangeEnd.equals(NO_END) ? Bytes.EMPTY : Bytes.wrap(rangeEnd.toByteArray()));
+    }
+
+    public Bytes state() {
+        return finish(start(STATE, 0));
+    }
+
+    public Bytes change(ChangePosition position) {
+        return finish(
+                start(CHANGE, Long.BYTES + Integer.BYTES)
+                        .putLong(position.revision())
+                        .putInt(position.ordinal()));
+    }
+
+    public Bytes head(ByteString key) {
+        ByteBuffer out = start(HEAD, key.size());
+        key.copyTo(out);
+        return finish(out);
+    }
+
+    /** Returns the heads of the keys in a range. */
+    public KeyRange heads(KeyRange keys) {
+        Bytes first = finish(start(HEAD, 0));
+        return new KeyRange(
+                first.concat(keys.startInclusive()),
+                keys.endExclusive().isEmpty()
+                        ? KeyRange.startingWith(first).endExclusive()
+                        : first.concat(keys.endExclusive()));
+    }
+
+    public ByteString keyOfHead(Bytes head) {
+        return suffix(head, 0);
+    }
+
+    public Bytes lease(long id) {
+        return finish(start(LEASE, Long.BYTES).putLong(id));
+    }
+
+    public KeyRange leases() {
+        return KeyRange.startingWith(finish(start(LEASE, 0)));
+    }
+
+    /** Returns whether a storage key of this key space is that of a lease. */
+    public boolean isLease(Bytes stored) {
+        return stored.size() == tagIndex() + 1 + Long.BYTES
+                && stored.unsafeArray()[tagIndex()] == LEASE;
+    }
+
+    /** Returns whether a storage key of this key space is {@link #state}. */
+    public boolean isState(Bytes stored) {
+        return stored.size() == tagIndex() + 1 && stored.unsafeArray()[tagIndex()] == STATE;
+    }
+
+    public long idOfLease(Bytes lease) {
+        return ByteBuffer.wrap(lease.unsafeArray()).getLong(tagIndex() + 1);
+    }
+
+    public Bytes attachment(long lease, ByteString key) {
+        ByteBuffer out = start(ATTACHMENT, Long.BYTES + key.size()).putLong(lease);
+        key.copyTo(out);
+        return finish(out);
+    }
+
+    public KeyRange attachments(long lease) {
+        return KeyRange.startingWith(attachment(lease, ByteString.EMPTY));
+    }
+
+    public ByteString keyOfAttachment(Bytes attachment) {
+        return suffix(attachment, Long.BYTES);
+    }
+
+    private int tagIndex() {
+        return namespace.prefix().size();
+    }
+
+    private ByteString suffix(Bytes stored, int skippedBytes) {
+        int start = tagIndex() + 1 + skippedBytes;
+        return UnsafeByteOperations.unsafeWrap(stored.unsafeArray(), start, stored.size() - start);
+    }
+
+    private ByteBuffer start(byte tag, int restBytes) {
+        return ByteBuffer.allocate(tagIndex() + 1 + restBytes)
+                .put(namespace.prefix().unsafeArray())
+                .put(tag);
+    }
+
+    @SuppressWarnings("ByteBufferBackingArray") // start() has allocated the buffer
+    private static Bytes finish(ByteBuffer key) {
+        return Bytes.wrap(key.array());
+    }
+}

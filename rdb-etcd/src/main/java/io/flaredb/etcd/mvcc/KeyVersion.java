@@ -1,0 +1,32 @@
+package io.flaredb.etcd.mvcc;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.proto.KeyChange;
+import io.flaredb.etcd.proto.KeyValue;
+
+/**
+ * The state of an existing key at some position.
+ *
+ * @param change the put that produced it. It may be a head, which lacks the value; see {@link
+ *     MvccReader#value}.
+ */
+public record KeyVersion(ByteString key, KeyChange change) {
+    /** Covers the numbers of a {@link KeyValue}, and the objects that hold it. */
+    private static final int OVERHEAD_BYTES = 64;
+
+    /** Returns the approximate size of this version in a response. */
+    public long sizeBytes(boolean withValue) {
+        return OVERHEAD_BYTES + key.size() + (withValue ? change.getValueSize() : 0L);
+    }
+
+    public KeyValue toKeyValue(ByteString value) {
+        return KeyValue.newBuilder()
+                .setKey(key)
+                .setCreateRevision(change.getCreateRevision())
+                .setModRevision(change.getRevision())
+                .setVersion(change.getVersion())
+                .setValue(value)
+                .setLease(change.getLease())
+                .build();
+    }
+}

@@ -1,0 +1,216 @@
+package io.flaredb.etcd.mvcc;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Parser;
+import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.proto.KeyChange;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.engine.ExtensionReader;
+import java.util.function.ObjLongConsumer;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads a key space at any position from {@link KeySpaceState#getSweepRevision} on. A key's changes
+ * form a list that starts at its head and leads into the past.
+ *
+ * <p>Methods throw {@link DataCorruptionException} if a record is invalid or missing. The storage
+ * must therefore show one point in time, or a concurrent sweep would look like corruption.
+ */
+public final class MvccReader {
+    private static final KeySpaceState INITIAL =
+            KeySpaceState.newBuilder().setRevision(1).setCompactRevision(-1).build();
+
+    /**
+     * Scales a version base to revisions. A restore sets the base to a timestamp, and the result
+     * stays below 2^53, which JavaScript's numbers can hold.
+     */
+    private static final int VERSION_BASE_SHIFT = 8;
+
+    private final ExtensionReader storage;
+    private final KeySpaceLayout layout;
+
+    public MvccReader(ExtensionReader storage, KeySpaceLayout layout) {
+        this.storage = storage;
+        this.layout = layout;
+    }
+
+    public KeySpaceLayout layout() {
+        return layout;
+    }
+
+    /**
+     * Returns the counters. A restore or an unsafe recovery raises the region's version base,
+     * because clients may have seen lost writes. The revision then skips those writes, and all
+     * earlier revisions are compacted, which makes watchers read again.
+     *
+     * @param versionBase the region's version base
+     */
+    public KeySpaceState state(long versionBase) {
+        byte[] stored = storage.get(layout.state());
+        KeySpaceState state = stored == null ? INITIAL : parseState(stored);
+        if (Long.compareUnsigned(versionBase, state.getVersionBase()) <= 0) {
+            return state;
+        }
+        long revision =
+                state.getRevision()
+                        + Math.max(
+                                1, (versionBase - state.getVersionBase()) >>> VERSION_BASE_SHIFT);
+        return state.toBuilder()
+                .setRevision(revision)
+                .setCompactRevision(revision)
+                .setSweepOrdinal(0)
+                .setSweepDeadlineMs(1)
+                .setVersionBase(versionBase)
+                .build();
+    }
+
+    /** Returns a key's last change, which may be a deletion, or null if none is stored. */
+    public @Nullable KeyChange head(ByteString key) {
+        byte[] stored = storage.get(layout.head(key));
+        return stored == null ? null : parse(KeyChange.parser(), stored);
+    }
+
+    /** Returns a key's version before a position, or null if the key did not exist then. */
+    public @Nullable KeyVersion get(ByteString key, ChangePosition before) {
+        KeyChange head = head(key);
+        return head == null ? null : versionBefore(key, head, before);
+    }
+
+    /**
+     * Like {@link #get}, but starts the search at a known change of the key.
+     *
+     * @param start the key's head, or one of its changes that does not precede {@code before}
+     */
+    public @Nullable KeyVersion versionBefore(
+            ByteString key, KeyChange start, ChangePosition before) {
+        KeyChange change = start;
+        while (!ChangePosition.of(change).isBefore(before)) {
+            ChangePosition previous = ChangePosition.previousOf(change);
+            if (change.getPreviousRevision() == 0
+                    || (change.getVersion() == 1 && previous.isBefore(before))) {
+                return null; // the deletion before a creation may have been swept
+            }
+            var skip = new ChangePosition(change.getSkipRevision(), change.getSkipOrdinal());
+            change = change(skip.isBefore(before) ? previous : skip);
+        }
+        return change.getVersion() == 0 ? null : new KeyVersion(key, change);
+    }
+
+    /**
+     * Visits the keys that a request's {@code key} and {@code range_end} select, in key order,
+     * until the visitor returns false.
+     *
+     * @param budget is charged for each key of a range, including deleted ones
+     */
+    public void scan(
+            ByteString key,
+            ByteString rangeEnd,
+            ChangePosition before,
+            ReadBudget budget,
+            Predicate<KeyVersion> visitor) {
+        if (rangeEnd.isEmpty()) {
+            KeyVersion found = get(key, before);
+            var _ = found == null || visitor.test(found);
+            return;
+        }
+        storage.scan(
+                layout.heads(KeySpaceLayout.rangeOf(key, rangeEnd)),
+                (head, stored) -> {
+                    budget.chargeKey();
+                    KeyVersion found =
+                            versionBefore(
+                                    layout.keyOfHead(head),
+                                    parse(KeyChange.parser(), stored),
+                                    before);
+                    return found == null || visitor.test(found);
+                });
+    }
+
+    public ByteString value(KeyVersion version) {
+        KeyChange change = version.change();
+        return change.getValue().size() == change.getValueSize()
+                ? change.getValue()
+                : change(ChangePosition.of(change)).getValue();
+    }
+
+    public KeyValue keyValue(KeyVersion version) {
+        return version.toKeyValue(value(version));
+    }
+
+    private KeyChange change(ChangePosition position) {
+        byte[] stored = storage.get(layout.change(position));
+        if (stored == null) {
+            throw new DataCorruptionException(
+                    "the %s has lost a change of revision %d"
+                            .formatted(layout.namespace(), position.revision()),
+                    null);
+        }
+        return parse(KeyChange.parser(), stored);
+    }
+
+    /**
+     * Visits the stored changes between two positions in order, until the visitor returns false.
+     * They are complete from the compact revision on.
+     */
+    public void scanChanges(
+            ChangePosition from, ChangePosition before, Predicate<KeyChange> visitor) {
+        storage.scan(
+                new KeyRange(layout.change(from), layout.change(before)),
+                (_, stored) -> visitor.test(parse(KeyChange.parser(), stored)));
+    }
+
+    /** Returns a lease, or null if it does not exist. */
+    public @Nullable LeaseRecord lease(long id) {
+        byte[] stored = storage.get(layout.lease(id));
+        return stored == null ? null : LeaseRecord.decode(Bytes.wrap(stored));
+    }
+
+    /** Like {@link #lease}, but omits an ended lease whose keys are still being deleted. */
+    public @Nullable LeaseRecord liveLease(long id) {
+        LeaseRecord lease = lease(id);
+        return lease == null || hasEnded(lease) ? null : lease;
+    }
+
+    /** Returns whether a lease has ended, and remains only until its keys are deleted. */
+    public static boolean hasEnded(LeaseRecord lease) {
+        return lease.deadline().regionTimeMillis() == 0;
+    }
+
+    /** Visits the live leases. */
+    public void forEachLease(ObjLongConsumer<LeaseRecord> visitor) {
+        storage.scan(
+                layout.leases(),
+                (key, stored) -> {
+                    LeaseRecord lease = LeaseRecord.decode(Bytes.wrap(stored));
+                    if (!hasEnded(lease)) {
+                        visitor.accept(lease, layout.idOfLease(key));
+                    }
+                    return true;
+                });
+    }
+
+    /** Visits the keys of a lease in order, until the visitor returns false. */
+    public void scanAttachedKeys(long lease, Predicate<ByteString> visitor) {
+        storage.scan(
+                layout.attachments(lease), (key, _) -> visitor.test(layout.keyOfAttachment(key)));
+    }
+
+    /** Decodes the entry {@link KeySpaceLayout#state}. */
+    public static KeySpaceState parseState(byte[] stored) {
+        return parse(KeySpaceState.parser(), stored);
+    }
+
+    private static <M> M parse(Parser<M> parser, byte[] stored) {
+        try {
+            return Payloads.parse(parser, UnsafeByteOperations.unsafeWrap(stored));
+        } catch (IllegalArgumentException e) {
+            throw new DataCorruptionException("a record of an etcd key space is corrupt", e);
+        }
+    }
+}

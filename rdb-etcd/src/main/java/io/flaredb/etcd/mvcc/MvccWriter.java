@@ -1,0 +1,117 @@
+package io.flaredb.etcd.mvcc;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.proto.KeyChange;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.storage.engine.ExtensionBatch;
+import org.jspecify.annotations.Nullable;
+
+/** Appends changes to the history of a key space, and maintains the heads and attachments. */
+public final class MvccWriter {
+    /**
+     * A read of the past takes one step per this many later changes of a key, and this many more.
+     */
+    private static final int SKIP_INTERVAL = 128;
+
+    private static final byte[] EMPTY = {};
+
+    private final ExtensionBatch batch;
+    private final KeySpaceLayout layout;
+    private final MvccReader reader;
+
+    public MvccWriter(ExtensionBatch batch, KeySpaceLayout layout) {
+        this.batch = batch;
+        this.layout = layout;
+        this.reader = new MvccReader(batch, layout);
+    }
+
+    /** Returns a reader that sees this writer's changes. */
+    public MvccReader reader() {
+        return reader;
+    }
+
+    /** Writes a key. The lease must exist, or be 0. */
+    public void put(ChangePosition position, ByteString key, ByteString value, long lease) {
+        KeyChange head = reader.head(key);
+        KeyChange.Builder change =
+                KeyChange.newBuilder().setLease(lease).setValueSize(value.size());
+        if (head != null && head.getVersion() != 0) {
+            change.setCreateRevision(head.getCreateRevision()).setVersion(head.getVersion() + 1);
+        } else {
+            change.setCreateRevision(position.revision()).setVersion(1);
+        }
+        append(position, key, value, head, change);
+    }
+
+    /** Deletes a key, given its current version. */
+    public void delete(ChangePosition position, KeyVersion current) {
+        append(position, current.key(), ByteString.EMPTY, current.change(), KeyChange.newBuilder());
+    }
+
+    private void append(
+            ChangePosition position,
+            ByteString key,
+            ByteString value,
+            @Nullable KeyChange head,
+            KeyChange.Builder change) {
+        change.setRevision(position.revision()).setOrdinal(position.ordinal());
+        if (head != null) {
+            link(change, head);
+        }
+        batch.put(layout.head(key), change.build().toByteArray());
+        batch.put(
+                layout.change(position), change.setKey(key).setValue(value).build().toByteArray());
+
+        long previousLease = head == null ? 0 : head.getLease();
+        if (previousLease != change.getLease() && previousLease != 0) {
+            batch.delete(layout.attachment(previousLease, key));
+        }
+        if (previousLease != change.getLease() && change.getLease() != 0) {
+            batch.put(layout.attachment(change.getLease(), key), EMPTY);
+        }
+    }
+
+    private static void link(KeyChange.Builder change, KeyChange head) {
+        change.setPreviousRevision(head.getRevision()).setPreviousOrdinal(head.getOrdinal());
+        if (head.getSkipDistance() == SKIP_INTERVAL) {
+            change.setSkipRevision(head.getRevision())
+                    .setSkipOrdinal(head.getOrdinal())
+                    .setSkipDistance(1);
+        } else {
+            change.setSkipRevision(head.getSkipRevision())
+                    .setSkipOrdinal(head.getSkipOrdinal())
+                    .setSkipDistance(head.getSkipDistance() + 1);
+        }
+    }
+
+    public void putState(KeySpaceState state) {
+        batch.put(layout.state(), state.toByteArray());
+    }
+
+    public void putLease(long id, LeaseRecord lease) {
+        batch.put(layout.lease(id), lease.encode().unsafeArray());
+    }
+
+    /** Deletes the record of a lease that has no keys. */
+    public void deleteLease(long id) {
+        batch.delete(layout.lease(id));
+    }
+
+    /**
+     * Deletes the records that a change at or below the compact revision has made unreachable. The
+     * changes of that revision itself remain, because a watch may start there.
+     */
+    public void sweep(KeyChange change, long compactRevision) {
+        if (change.getPreviousRevision() != 0 && change.getPreviousRevision() < compactRevision) {
+            batch.delete(layout.change(ChangePosition.previousOf(change)));
+        }
+        if (change.getVersion() == 0 && change.getRevision() < compactRevision) {
+            batch.delete(layout.change(ChangePosition.of(change)));
+            KeyChange head = reader.head(change.getKey());
+            if (head != null && ChangePosition.of(head).equals(ChangePosition.of(change))) {
+                batch.delete(layout.head(change.getKey()));
+            }
+        }
+    }
+}

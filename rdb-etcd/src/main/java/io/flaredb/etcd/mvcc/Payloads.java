@@ -1,0 +1,26 @@
+package io.flaredb.etcd.mvcc;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.Parser;
+
+/** Decodes messages without copying their keys and values. */
+public final class Payloads {
+    private Payloads() {}
+
+    /**
+     * Decodes a message, which then shares the memory of {@code encoded}.
+     *
+     * @throws IllegalArgumentException if it is malformed
+     */
+    public static <M> M parse(Parser<M> parser, ByteString encoded) {
+        CodedInputStream in = encoded.newCodedInput();
+        in.enableAliasing(true);
+        try {
+            return parser.parseFrom(in);
+        } catch (InvalidProtocolBufferException e) {
+            throw new IllegalArgumentException("the payload is malformed: " + e.getMessage(), e);
+        }
+    }
+}

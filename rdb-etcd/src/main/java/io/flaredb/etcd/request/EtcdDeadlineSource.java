@@ -1,0 +1,145 @@
+package io.flaredb.etcd.request;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.proto.DueWork;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.kv.apply.ExpiryObserver;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.Outage;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.server.expiry.DeadlineSource;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.ExtensionStorage;
+import io.flaredb.storage.mutation.Mutation;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.ObjLongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Gives the expiry scheduler the deadlines of leases and of sweeps. It identifies them by the
+ * storage keys of their records. Thread-safe.
+ */
+record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
+    @Override
+    public String kind() {
+        return "etcd";
+    }
+
+    @Override
+    public Runnable subscribe(RegionPeer region, ChangeListener listener) {
+        ExpiryObserver observer =
+                new ExpiryObserver() {
+                    @Override
+                    public void onExtensionChanges(Collection<Mutation> changes) {
+                        KeySpaceLayout layout = null;
+                        for (Mutation change : changes) {
+                            if (layout == null
+                                    || !change.key().startsWith(layout.namespace().prefix())) {
+                                layout = layoutOf(change.key());
+                            }
+                            if (layout != null
+                                    && (layout.isLease(change.key())
+                                            || layout.isState(change.key()))) {
+                                listener.update(
+                                        change.key(),
+                                        deadlineOf(layout, change.key(), change.stored()));
+                            }
+                        }
+                    }
+                };
+        region.stateMachine().addExpiryObserver(observer);
+        return () -> region.stateMachine().removeExpiryObserver(observer);
+    }
+
+    private static @Nullable KeySpaceLayout layoutOf(Bytes key) {
+        Namespace namespace = Namespace.containing(key);
+        return namespace != null && namespace.type().equals(KeySpaceLayout.TYPE)
+                ? new KeySpaceLayout(namespace)
+                : null;
+    }
+
+    private static long deadlineOf(KeySpaceLayout layout, Bytes key, byte @Nullable [] stored) {
+        if (stored == null) {
+            return NEVER;
+        }
+        if (layout.isLease(key)) {
+            return LeaseRecord.decode(Bytes.wrap(stored)).deadline().regionTimeMillis();
+        }
+        long sweepMillis = MvccReader.parseState(stored).getSweepDeadlineMs();
+        return sweepMillis == 0 ? NEVER : sweepMillis;
+    }
+
+    /** A page has deadlines of only the first key space in the range. */
+    @Override
+    public @Nullable Bytes scan(KeyRange range, int limit, ObjLongConsumer<Bytes> each) {
+        Namespace namespace = storage.firstNamespace(range);
+        if (namespace == null) {
+            return null;
+        }
+        Bytes end = namespace.range().endExclusive();
+        if (!namespace.type().equals(KeySpaceLayout.TYPE)) {
+            return end;
+        }
+        KeySpaceLayout layout = new KeySpaceLayout(namespace);
+        List<Bytes> keys = new ArrayList<>();
+        storage.scan( // the state follows the leases
+                range.intersect(new KeyRange(layout.leases().startInclusive(), end)),
+                (key, stored) -> {
+                    if (layout.isLease(key) || layout.isState(key)) {
+                        each.accept(key, deadlineOf(layout, key, stored));
+                    }
+                    keys.add(key);
+                    return keys.size() < limit;
+                });
+        return keys.size() < limit ? end : keys.getLast().next();
+    }
+
+    @Override
+    public RaftCommand expire(RegionPeer region, List<Bytes> keys) {
+        Outage outage = region.clock().lastOutage();
+        Map<KeySpaceLayout, DueWork.Builder> work = new HashMap<>();
+        for (Bytes key : keys) {
+            KeySpaceLayout layout = Objects.requireNonNull(layoutOf(key));
+            DueWork.Builder due = work.computeIfAbsent(layout, _ -> DueWork.newBuilder());
+            if (layout.isLease(key)) {
+                due.addLeaseIds(layout.idOfLease(key));
+            } else {
+                due.setSweep(true);
+            }
+        }
+        List<RaftCommand.ClientCommand> parts = new ArrayList<>();
+        work.forEach((layout, due) -> {
+            due.setOutageEndMs(outage.endMillis()).setOutageDurationMs(outage.durationMillis());
+            Bytes payload =
+                    Bytes.wrap(KeySpaceRequest.newBuilder().setDueWork(due).build().toByteArray());
+            parts.add(
+                    new RaftCommand.Write(
+                            new Command.Extension(
+                                    layout.namespace(),
+                                    Command.Extension.Kind.DELETE,
+                                    true,
+                                    payload)));
+        });
+        return new RaftCommand.Batch(parts);
+    }
+
+    @Override
+    public boolean isRenewable() {
+        return true;
+    }
+
+    @Override
+    public int maxKeys() {
+        return RaftCommand.Batch.MAX_PARTS;
+    }
+}

@@ -1,0 +1,279 @@
+package io.flaredb.etcd.request;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.RangeQuery;
+import io.flaredb.etcd.mvcc.ReadBudget;
+import io.flaredb.etcd.mvcc.TxnPlan;
+import io.flaredb.etcd.mvcc.TxnRunner;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.LeaseLeasesResponse;
+import io.flaredb.etcd.proto.LeaseStatus;
+import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.server.extension.ExtensionCall;
+import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.engine.ExtensionReader;
+import io.flaredb.storage.engine.ExtensionStorage;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+
+/** Builds the read operations for one request to a key space. */
+final class KeySpaceReads {
+    /** The size at which a range in key order ends its page. */
+    private static final int PAGE_BYTES = 4 << 20;
+
+    /** The limit for other responses. A node accepts 32 MiB from another. */
+    private static final int MAX_RESPONSE_BYTES = 28 << 20;
+
+    /** Bounds the work of an event loop, which would grow with the depth of a past revision. */
+    private static final int MAX_MEMORY_READS = 8;
+
+    /** A read, given the state of the key space. */
+    @FunctionalInterface
+    interface Query {
+        KeySpaceResponse.Builder run(MvccReader reader, KeySpaceState state, RegionPeer region);
+    }
+
+    private final StorageEngine engine;
+    private final ExtensionCall call;
+    private final KeySpaceLayout layout;
+
+    KeySpaceReads(StorageEngine engine, ExtensionCall call) {
+        this.engine = engine;
+        this.call = call;
+        this.layout = new KeySpaceLayout(call.namespace());
+    }
+
+    ExtensionOperation state() {
+        return pointRead(
+                Permissions.NONE, (_, state, _) -> KeySpaceResponse.newBuilder().setState(state));
+    }
+
+    ExtensionOperation range(Permissions permissions, KeySpaceRequest request) {
+        RangeRequest range = request.getRange();
+        Query query =
+                (reader, state, _) -> {
+                    if (range.getRevision() > 0) {
+                        // Later pages belong to a read that began before any compaction.
+                        long oldest =
+                                request.getNextPage()
+                                        ? state.getSweepRevision()
+                                        : state.getCompactRevision();
+                        TxnPlan.checkRevision(range.getRevision(), oldest, state.getRevision());
+                    }
+                    RangeQuery page =
+                            new RangeQuery(reader, range, newBudget())
+                                    .inPages(PAGE_BYTES, request.getOmitCount());
+                    return KeySpaceResponse.newBuilder()
+                            .setRange(page.run(ChangePosition.after(state.getRevision())))
+                            .setResumeKey(page.resumeKey());
+                };
+        return range.getRangeEnd().isEmpty()
+                ? pointRead(permissions, query)
+                : snapshotRead(permissions, query);
+    }
+
+    /** Reads a transaction without writes, or replays the response of an applied write. */
+    ExtensionOperation transaction(Permissions permissions, KeySpaceRequest request) {
+        return snapshotRead(
+                permissions,
+                (reader, state, _) -> {
+                    boolean isReplay = request.getReplayRevision() != 0;
+                    long revision = isReplay ? request.getReplayRevision() : state.getRevision();
+                    long oldest = isReplay ? state.getSweepRevision() : state.getCompactRevision();
+                    TxnPlan.checkRevision(revision, oldest, state.getRevision());
+                    TxnPlan plan = TxnPlan.of(request, reader, revision);
+                    plan.checkRevisions(isReplay && oldest == 0 ? -1 : oldest, revision);
+                    KeySpaceResponse response =
+                            new TxnRunner(reader, null, revision, newBudget()).run(request, plan);
+                    if (response == null) {
+                        throw responseTooLarge();
+                    }
+                    return response.toBuilder();
+                });
+    }
+
+    ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
+        return snapshotRead(
+                Permissions.NONE,
+                (reader, _, region) -> {
+                    var response =
+                            LeaseTimeToLiveResponse.newBuilder().setID(request.getID()).setTTL(-1);
+                    LeaseRecord lease = reader.liveLease(request.getID());
+                    if (lease != null) {
+                        long remaining =
+                                lease.deadline().remainingMillis(region.clock().nowMillis());
+                        response.setTTL(
+                                        TimeUnit.MILLISECONDS.toSeconds(
+                                                Math.min(remaining, lease.ttlMillis() - 1)))
+                                .setGrantedTTL(TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
+                    }
+                    if (lease != null && request.getKeys()) {
+                        addKeys(reader, lease, response);
+                    }
+                    return KeySpaceResponse.newBuilder().setLeaseTimeToLive(response);
+                });
+    }
+
+    private void addKeys(
+            MvccReader reader, LeaseRecord lease, LeaseTimeToLiveResponse.Builder response) {
+        if (!isAccessible(lease)) {
+            throw EtcdError.PERMISSION_DENIED.exception();
+        }
+        ReadBudget budget = newBudget();
+        reader.scanAttachedKeys(
+                response.getID(),
+                key -> {
+                    budget.chargeBytes(key.size() + Long.BYTES);
+                    response.addKeys(key);
+                    return true;
+                });
+    }
+
+    /**
+     * Lists the caller's leases, or all of them for an administrator, in the order of their expiry.
+     */
+    ExtensionOperation leases() {
+        record Listed(long id, long deadlineMillis) {}
+        return snapshotRead(
+                Permissions.NONE,
+                (reader, _, _) -> {
+                    List<Listed> leases = new ArrayList<>();
+                    reader.forEachLease((lease, id) -> {
+                        if (isAccessible(lease)) {
+                            leases.add(new Listed(id, lease.deadline().regionTimeMillis()));
+                        }
+                    });
+                    leases.sort(Comparator.comparingLong(Listed::deadlineMillis));
+                    var response = LeaseLeasesResponse.newBuilder();
+                    leases.forEach(
+                            each -> response.addLeases(LeaseStatus.newBuilder().setID(each.id())));
+                    return KeySpaceResponse.newBuilder().setLeaseLeases(response);
+                });
+    }
+
+    private boolean isAccessible(LeaseRecord lease) {
+        return lease.isAccessibleTo(call.isAdmin() ? null : call.user());
+    }
+
+    /** Returns an operation that runs a query on a snapshot, on a read thread. */
+    ExtensionOperation.Query snapshotRead(Permissions permissions, Query query) {
+        return new ExtensionOperation.Query(
+                permissions, null, null, region -> runOnSnapshot(query, region));
+    }
+
+    private ByteString runOnSnapshot(Query query, RegionPeer region) {
+        return engine.extensions().atSnapshot(snapshot -> run(query, snapshot, region));
+    }
+
+    /**
+     * Avoids the snapshot, and uses the row cache. A query reads at the revision of the state,
+     * which it reads first, so later writes do not affect it. A sweep does, and needs the snapshot.
+     */
+    private ExtensionOperation pointRead(Permissions permissions, Query query) {
+        ExtensionStorage storage = engine.extensions();
+        return new ExtensionOperation.Query(
+                permissions,
+                null,
+                region -> {
+                    try {
+                        return run(query, new MemoryReader(storage), region);
+                    } catch (MemoryMiss _) {
+                        return null;
+                    }
+                },
+                region -> {
+                    KeySpaceState before = stateOf(storage, region);
+                    try {
+                        ByteString response = run(query, storage, region);
+                        if (before.getCompactRevision()
+                                == stateOf(storage, region).getCompactRevision()) {
+                            return response;
+                        }
+                    } catch (DataCorruptionException _) {
+                        // The snapshot shows whether a record is really missing.
+                    }
+                    return runOnSnapshot(query, region);
+                });
+    }
+
+    private KeySpaceState stateOf(ExtensionReader storage, RegionPeer region) {
+        return new MvccReader(storage, layout).state(engine.applyState(region.id()).versionBase());
+    }
+
+    private ByteString run(Query query, ExtensionReader storage, RegionPeer region) {
+        KeySpaceState state = stateOf(storage, region);
+        try {
+            KeySpaceResponse.Builder response =
+                    query.run(new MvccReader(storage, layout), state, region);
+            if (response.getRevision() == 0) {
+                response.setRevision(state.getRevision());
+            }
+            return response.build().toByteString();
+        } catch (ReadBudget.ExceededException _) {
+            return responseTooLarge().toResponse().toByteString();
+        } catch (EtcdException e) {
+            return e.toResponse().toByteString();
+        }
+    }
+
+    private static ReadBudget newBudget() {
+        return new ReadBudget(Long.MAX_VALUE, MAX_RESPONSE_BYTES);
+    }
+
+    private static EtcdException responseTooLarge() {
+        return EtcdException.limitExceeded(
+                "the response exceeds %d bytes; set a limit, or read in key order outside a transaction"
+                        .formatted(MAX_RESPONSE_BYTES));
+    }
+
+    /** Ends a read that needs RocksDB. */
+    private static final class MemoryMiss extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        MemoryMiss() {
+            super(null, null, false, false);
+        }
+    }
+
+    /** Never blocks. It cannot tell an absent key from one that is not in memory. */
+    private static final class MemoryReader implements ExtensionReader {
+        private final ExtensionStorage storage;
+        private int reads;
+
+        MemoryReader(ExtensionStorage storage) {
+            this.storage = storage;
+        }
+
+        @Override
+        public byte[] get(Bytes key) {
+            byte[] value = ++reads > MAX_MEMORY_READS ? null : storage.getFromMemory(key);
+            if (value == null) {
+                throw new MemoryMiss();
+            }
+            return value;
+        }
+
+        @Override
+        public void scan(KeyRange range, Visitor visitor) {
+            throw new MemoryMiss();
+        }
+    }
+}

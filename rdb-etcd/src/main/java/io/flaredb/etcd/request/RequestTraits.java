@@ -1,0 +1,126 @@
+package io.flaredb.etcd.request;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.DeleteRangeRequest;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.proto.kv.ExtensionRequest;
+import io.flaredb.proto.kv.ExtensionResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.extension.ExtensionOperation.KeyPermission;
+import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+
+/** Derives from a request how it is sent, and which permissions it needs. */
+public final class RequestTraits {
+    private RequestTraits() {}
+
+    /** Returns the RPC that carries a request to the key space's region. */
+    public static KvMethod<ExtensionRequest, ExtensionResponse> methodOf(KeySpaceRequest request) {
+        return switch (request.getRequestCase()) {
+            case RANGE ->
+                    request.getRange().getRangeEnd().isEmpty()
+                            ? KvMethod.EXTENSION_GET
+                            : KvMethod.EXTENSION_SCAN;
+            case PUT, DELETE_RANGE, TXN ->
+                    isRead(request) ? KvMethod.EXTENSION_SCAN : KvMethod.EXTENSION_WRITE;
+            case STATE, REQUEST_NOT_SET -> KvMethod.EXTENSION_GET;
+            case LEASE_TIME_TO_LIVE, LEASE_LEASES -> KvMethod.EXTENSION_SCAN;
+            case COMPACT, LEASE_GRANT, LEASE_REVOKE, DUE_WORK -> KvMethod.EXTENSION_WRITE;
+            case LEASE_RENEWAL -> KvMethod.EXTENSION_RENEW;
+        };
+    }
+
+    /** Returns whether any replica may serve a request, without confirming that it is current. */
+    public static boolean isSerializable(KeySpaceRequest request) {
+        return request.hasTxn()
+                ? isRead(request)
+                        && request.getReplayRevision() == 0
+                        && branches(request.getTxn())
+                                .allMatch(each -> each.getRequestRange().getSerializable())
+                : request.getRange().getSerializable();
+    }
+
+    /** Returns whether a put, a deletion or a transaction needs no log entry. */
+    static boolean isRead(KeySpaceRequest request) {
+        return request.getReplayRevision() != 0
+                || (request.hasTxn()
+                        && branches(request.getTxn()).allMatch(RequestOp::hasRequestRange));
+    }
+
+    /** Returns whether a put, a deletion or a transaction may put a key. */
+    static boolean mayPut(KeySpaceRequest request) {
+        return request.hasPut() || mayPut(request.getTxn());
+    }
+
+    private static boolean mayPut(TxnRequest txn) {
+        return branches(txn)
+                .anyMatch(each ->
+                        each.hasRequestPut()
+                                || (each.hasRequestTxn() && mayPut(each.getRequestTxn())));
+    }
+
+    private static Stream<RequestOp> branches(TxnRequest txn) {
+        return Stream.concat(txn.getSuccessList().stream(), txn.getFailureList().stream());
+    }
+
+    /**
+     * Returns the permissions for a range, a put, a deletion, or both branches of a transaction.
+     */
+    static Permissions permissionsOf(KeySpaceRequest request) {
+        List<KeyPermission> needed = new ArrayList<>();
+        if (request.hasRange()) {
+            add(needed, request.getRange());
+        } else if (request.hasPut()) {
+            add(needed, request.getPut());
+        } else if (request.hasDeleteRange()) {
+            add(needed, request.getDeleteRange());
+        } else {
+            add(needed, request.getTxn());
+        }
+        return new Permissions(false, needed);
+    }
+
+    private static void add(List<KeyPermission> needed, TxnRequest txn) {
+        txn.getCompareList()
+                .forEach(each -> add(needed, KeyAccess.READ, each.getKey(), each.getRangeEnd()));
+        branches(txn)
+                .forEach(each -> {
+                    switch (each.getRequestCase()) {
+                        case REQUEST_RANGE -> add(needed, each.getRequestRange());
+                        case REQUEST_PUT -> add(needed, each.getRequestPut());
+                        case REQUEST_DELETE_RANGE -> add(needed, each.getRequestDeleteRange());
+                        case REQUEST_TXN -> add(needed, each.getRequestTxn());
+                        case REQUEST_NOT_SET -> {}
+                    }
+                });
+    }
+
+    private static void add(List<KeyPermission> needed, RangeRequest range) {
+        add(needed, KeyAccess.READ, range.getKey(), range.getRangeEnd());
+    }
+
+    private static void add(List<KeyPermission> needed, PutRequest put) {
+        add(needed, writeAccess(put.getPrevKv()), put.getKey(), ByteString.EMPTY);
+    }
+
+    private static void add(List<KeyPermission> needed, DeleteRangeRequest delete) {
+        add(needed, writeAccess(delete.getPrevKv()), delete.getKey(), delete.getRangeEnd());
+    }
+
+    private static KeyAccess writeAccess(boolean returnsPrevious) {
+        return returnsPrevious ? KeyAccess.READ_WRITE : KeyAccess.WRITE;
+    }
+
+    private static void add(
+            List<KeyPermission> needed, KeyAccess access, ByteString key, ByteString rangeEnd) {
+        needed.add(new KeyPermission(access, KeySpaceLayout.rangeOf(key, rangeEnd)));
+    }
+}

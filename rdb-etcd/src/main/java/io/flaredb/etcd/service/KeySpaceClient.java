@@ -1,0 +1,156 @@
+package io.flaredb.etcd.service;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.ResponseHeader;
+import io.flaredb.etcd.proto.StateRequest;
+import io.flaredb.etcd.request.RequestTraits;
+import io.flaredb.proto.kv.ExtensionRequest;
+import io.flaredb.proto.kv.ExtensionResponse;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
+import io.flaredb.storage.meta.StoreIdentity;
+import io.grpc.Status;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
+
+/**
+ * Sends requests to one key space through the store's request path. That path authorizes them, and
+ * forwards them with a request ID if another store leads the region.
+ *
+ * <p>Futures fail with {@link EtcdException}, and may complete on any thread. Thread-safe.
+ */
+public final class KeySpaceClient {
+    /** The context of a request that the node makes for itself. */
+    public static final RequestContext AS_NODE = () -> CallerIdentity.NODE;
+
+    private static final KeySpaceRequest STATE =
+            KeySpaceRequest.newBuilder().setState(StateRequest.getDefaultInstance()).build();
+    private static final RegionContext ANY_REPLICA =
+            RegionContext.newBuilder().setStaleRead(true).build();
+
+    private final StoreNode node;
+    private final Namespace namespace;
+    private final ByteString prefix;
+    private final AtomicLong term = new AtomicLong(1);
+
+    public KeySpaceClient(StoreNode node, Namespace namespace) {
+        this.node = node;
+        this.namespace = namespace;
+        this.prefix = ByteStrings.toProto(namespace.prefix());
+    }
+
+    public Namespace namespace() {
+        return namespace;
+    }
+
+    /** Returns the header of a response. Its member ID is the ID of this store. */
+    public ResponseHeader header(long revision) {
+        StoreIdentity identity = node.assignedIdentity();
+        return ResponseHeader.newBuilder()
+                .setClusterId(
+                        identity.clusterId() ^ Integer.toUnsignedLong(namespace.name().hashCode()))
+                .setMemberId(identity.storeId())
+                .setRevision(revision)
+                .setRaftTerm(term.get())
+                .build();
+    }
+
+    /** Reads the revision and the other counters, linearizably. */
+    public CompletableFuture<KeySpaceState> state(RequestContext context) {
+        return execute(STATE, context).thenApply(KeySpaceResponse::getState);
+    }
+
+    /**
+     * Executes a request. A write is applied at most once; after a timeout, its outcome is unknown.
+     */
+    public CompletableFuture<KeySpaceResponse> execute(
+            KeySpaceRequest request, RequestContext context) {
+        return send(request, context)
+                .thenCompose(response ->
+                        response.hasReplayRevision()
+                                ? replay(request, response.getReplayRevision(), context)
+                                : CompletableFuture.completedFuture(response));
+    }
+
+    /** The write has been applied, so a failure must not claim that it had no effect. */
+    private CompletableFuture<KeySpaceResponse> replay(
+            KeySpaceRequest write, long revision, RequestContext context) {
+        return send(write.toBuilder().setReplayRevision(revision).build(), context)
+                .exceptionally(error -> {
+                    Status status = Status.fromThrowable(error);
+                    throw EtcdException.isLimit(status)
+                            ? new EtcdException(
+                                    Status.UNKNOWN.withDescription(
+                                            status.getDescription()
+                                                    + "; the write has been applied"))
+                            : EtcdError.TIMED_OUT.exception();
+                });
+    }
+
+    private CompletableFuture<KeySpaceResponse> send(
+            KeySpaceRequest request, RequestContext context) {
+        var envelope =
+                ExtensionRequest.newBuilder().setKey(prefix).setPayload(request.toByteString());
+        if (RequestTraits.isSerializable(request)) {
+            envelope.setContext(ANY_REPLICA);
+        }
+        CompletableFuture<ExtensionResponse> outcome = new CompletableFuture<>();
+        node.handler()
+                .execute(
+                        RequestTraits.methodOf(request),
+                        envelope.build(),
+                        context,
+                        new Responder<>() {
+                            @Override
+                            public void respond(ExtensionResponse response) {
+                                outcome.complete(response);
+                            }
+
+                            @Override
+                            public void fail(RequestFailure failure) {
+                                outcome.completeExceptionally(new EtcdException(statusOf(failure)));
+                            }
+                        });
+        return outcome.thenApply(this::unwrap);
+    }
+
+    private KeySpaceResponse unwrap(ExtensionResponse envelope) {
+        if (envelope.getTerm() > term.get()) {
+            term.accumulateAndGet(envelope.getTerm(), Math::max);
+        }
+        KeySpaceResponse response =
+                Payloads.parse(KeySpaceResponse.parser(), envelope.getPayload());
+        if (response.hasError()) {
+            throw new EtcdException(response.getError());
+        }
+        return response;
+    }
+
+    private static Status statusOf(RequestFailure failure) {
+        return switch (failure.code()) {
+            case INVALID_ARGUMENT -> Status.INVALID_ARGUMENT.withDescription(failure.message());
+            case UNAUTHENTICATED -> EtcdError.INVALID_AUTH_TOKEN.status();
+            case PERMISSION_DENIED -> EtcdError.PERMISSION_DENIED.status();
+            case UNAVAILABLE -> EtcdError.NO_LEADER.status();
+            case UNKNOWN, ABORTED -> EtcdError.TIMED_OUT.status();
+            case RESOURCE_EXHAUSTED -> EtcdError.TOO_MANY_REQUESTS.status();
+            case FAILED_PRECONDITION ->
+                    Status.FAILED_PRECONDITION.withDescription(failure.message());
+            case CANCELLED -> Status.CANCELLED.withDescription(failure.message());
+            case DATA_LOSS -> Status.DATA_LOSS.withDescription(failure.message());
+            case INTERNAL -> Status.INTERNAL.withDescription(failure.message());
+        };
+    }
+}

@@ -1,0 +1,183 @@
+package io.flaredb.etcd;
+
+import static io.flaredb.etcd.EtcdRequests.delete;
+import static io.flaredb.etcd.EtcdRequests.entries;
+import static io.flaredb.etcd.EtcdRequests.get;
+import static io.flaredb.etcd.EtcdRequests.put;
+import static io.flaredb.etcd.EtcdRequests.range;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.DeleteRangeResponse;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.net.HostAndPort;
+import io.grpc.ManagedChannel;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(120)
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SuppressWarnings("NullAway.Init")
+class EtcdServerTest {
+    private TestKeySpace space;
+
+    @BeforeAll
+    void start(@TempDir Path directory) {
+        space = new TestKeySpace(directory);
+    }
+
+    @AfterAll
+    void stop() {
+        space.close();
+    }
+
+    @Test
+    void keySpaceHasARegionThatCannotBeSplitOrMerged() {
+        Bytes prefix = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME).prefix();
+        try (FlareDb db = FlareDb.connect(space.cluster().pdAddress().toString())) {
+            RegionInfo own =
+                    await().until(
+                                    () ->
+                                            db.cluster().regions().stream()
+                                                    .filter(each ->
+                                                            each.range()
+                                                                    .startInclusive()
+                                                                    .equals(prefix))
+                                                    .findAny(),
+                                    Optional::isPresent)
+                            .orElseThrow();
+
+            assertThatThrownBy(() -> db.cluster().splitRegion(prefix.concat(Bytes.utf8("h"))))
+                    .hasMessageContaining("cannot be split");
+            assertThatThrownBy(() ->
+                            db.cluster()
+                                    .mergeRegions(db.cluster().regions().getFirst().id(), own.id()))
+                    .hasMessageContaining("cannot be merged");
+        }
+    }
+
+    @Test
+    void keySpacesAreApartFromEachOtherAndFromRawAndCasKeys() {
+        space.kv().put(put("apart", "first").build());
+        try (EtcdServer other =
+                        EtcdServer.start(
+                                space.cluster().store(), "other", new HostAndPort("127.0.0.1", 0));
+                FlareDb db = FlareDb.connect(space.cluster().pdAddress().toString())) {
+            ManagedChannel channel = TestKeySpace.connect(other.address());
+            try {
+                var kv = KVGrpc.newBlockingStub(channel);
+                assertThat(kv.put(put("apart", "second").build()).getHeader().getRevision())
+                        .isEqualTo(2);
+            } finally {
+                channel.shutdownNow();
+            }
+            assertThat(db.raw().count(KeyRange.ALL)).isZero();
+        }
+        assertThat(entries(space.kv().range(get("apart").build()).getKvsList()))
+                .containsExactly("apart=first");
+    }
+
+    @Test
+    void storesAKeyThatIsTooLongForTheWriteBuffer() {
+        String key = "long/" + "k".repeat(100_000);
+        space.kv().put(put("long/a", "1").build());
+        space.kv().put(put(key, "2").build());
+
+        assertThat(entries(space.kv().range(range("long/", "long0").build()).getKvsList()))
+                .containsExactly("long/a=1", key + "=2");
+    }
+
+    @Test
+    void returnsARangeAndAWriteResponseThatExceedAPage() {
+        String value = "v".repeat(1 << 20);
+        for (int i = 0; i < 10; i++) {
+            space.kv().put(put("big/" + i, value).build());
+        }
+
+        RangeResponse limited = space.kv().range(range("big/", "big0").setLimit(9).build());
+        DeleteRangeResponse deleted =
+                space.kv().deleteRange(delete("big/", "big0").setPrevKv(true).build());
+
+        assertThat(limited.getKvsList())
+                .extracting(each -> each.getKey().toStringUtf8())
+                .hasSize(9)
+                .isSorted()
+                .doesNotHaveDuplicates();
+        assertThat(limited.getCount()).isEqualTo(10);
+        assertThat(limited.getMore()).isTrue();
+        assertThat(deleted.getPrevKvsList())
+                .hasSize(10)
+                .startsWith(limited.getKvsList().toArray(KeyValue[]::new));
+    }
+
+    @Test
+    void everyPageCountsTheRestOfItsRangeAtItsRevision() {
+        for (int i = 0; i < 5; i++) {
+            space.kv().put(put("page/" + i, "").build());
+        }
+        RangeResponse first = space.kv().range(range("page/", "page0").setLimit(2).build());
+        space.kv().put(put("page/9", "").build());
+        var next = range("page/1\0", "page0").setLimit(2);
+
+        assertThat(space.kv().range(next.build()).getCount()).isEqualTo(4);
+        assertThat(
+                        space.kv()
+                                .range(next.setRevision(first.getHeader().getRevision()).build())
+                                .getCount())
+                .isEqualTo(3);
+    }
+
+    @Test
+    void expiryDeletesTheKeysOfALease() {
+        long lease =
+                space.leases().leaseGrant(LeaseGrantRequest.newBuilder().setTTL(2).build()).getID();
+        space.kv().put(put("leased", "").setLease(lease).build());
+
+        await().atMost(Duration.ofMinutes(1))
+                .until(() -> space.kv().range(get("leased").build()).getCount() == 0);
+
+        assertThatThrownBy(() -> space.kv().put(put("leased", "").setLease(lease).build()))
+                .hasMessage("NOT_FOUND: etcdserver: requested lease not found");
+    }
+
+    @Test
+    void physicalCompactionWaitsForTheSweep() {
+        space.kv().put(put("swept", "1").build());
+        long revision = space.kv().put(put("swept", "2").build()).getHeader().getRevision();
+
+        space.kv()
+                .compact(
+                        CompactionRequest.newBuilder()
+                                .setRevision(revision)
+                                .setPhysical(true)
+                                .build());
+
+        var layout = new KeySpaceLayout(EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        assertThat(
+                        space.cluster()
+                                .store()
+                                .node()
+                                .engine()
+                                .extensions()
+                                .get(layout.change(ChangePosition.startOf(revision - 1))))
+                .isNull();
+    }
+}
