@@ -3,8 +3,11 @@ package io.flaredb.etcd;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.service.CallBinder;
+import io.flaredb.etcd.service.EtcdAuthService;
+import io.flaredb.etcd.service.EtcdClusterService;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
@@ -41,15 +44,23 @@ public final class EtcdServer implements AutoCloseable {
         EventLoops loops = new EventLoops();
         KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
         CallBinder binder = new CallBinder(loops, store.responseBudget());
+        EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
         server =
                 RpcServer.start(
                         address,
                         store.options().environment(),
                         List.of(
                                 new EtcdKvService(keySpace, binder),
+                                members,
+                                new EtcdMaintenanceService(keySpace, binder),
+                                new EtcdAuthService(
+                                        store.options().environment().accessControl(),
+                                        keySpace,
+                                        binder),
                                 new EtcdLeaseService(keySpace, binder)),
                         STOP_GRACE,
                         loops);
+        members.publish(server.address());
     }
 
     /**

@@ -99,7 +99,7 @@ class ArchitectureTest {
         "embedded, 'bytes proto net rpc storage pd server client'",
         "console, 'bytes net rpc client'",
         "node,     'bytes proto net rpc storage pd server console'",
-        "etcd,     'bytes proto net rpc storage kv server'",
+        "etcd,     'bytes proto net rpc storage raft kv server'",
         "bench,    'bytes client'",
         "cli,      'bytes proto net cert rpc storage pd server client embedded node etcd bench'"
     })

@@ -31,6 +31,7 @@ import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
@@ -101,6 +102,7 @@ public final class StoreNode implements AutoCloseable {
     private final WatchHandler watches;
     private final PolicyFile policy;
     private final ClusterVersion clusterVersion = new ClusterVersion();
+    private final ServiceDirectory services = new ServiceDirectory(this::triggerHeartbeat);
 
     /**
      * Identifies this process to the placement driver, which rejects requests for this store from
@@ -300,6 +302,7 @@ public final class StoreNode implements AutoCloseable {
                         historyRetention,
                         leases,
                         traffic,
+                        services,
                         pd,
                         options,
                         this::fail);
@@ -500,6 +503,18 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the store's copy of the users and roles. */
     public PolicyFile policy() {
         return policy;
+    }
+
+    /** Returns the URLs of the additional ports of all stores. */
+    public ServiceDirectory services() {
+        return services;
+    }
+
+    private void triggerHeartbeat() {
+        StoreRuntime current = runtime;
+        if (current != null) {
+            current.heartbeats().trigger();
+        }
     }
 
     /** Returns the handler for key-value requests. */

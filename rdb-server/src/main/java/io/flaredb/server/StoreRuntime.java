@@ -23,6 +23,7 @@ import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
@@ -83,6 +84,7 @@ record StoreRuntime(
             HistoryRetention historyRetention,
             LeaseMonitor leases,
             TrafficMeter traffic,
+            ServiceDirectory services,
             PdClient pd,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
@@ -156,6 +158,7 @@ record StoreRuntime(
                         policy,
                         pd,
                         addresses,
+                        services,
                         regions,
                         confChanges,
                         rangeChanges,

@@ -29,7 +29,7 @@ final class ChildProcess {
 
     private static final Pattern READY =
             Pattern.compile(
-                    "flaredb node ready: (\\S+)(?: listen \\S+)? store (\\d+) cluster (\\d+) http (\\S+) .*");
+                    "flaredb node ready: (\\S+)(?: listen \\S+)? store (\\d+) cluster (\\d+)(?: etcd (\\S+))? http (\\S+) .*");
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     /** A process killed by a signal exits with this value plus the signal number. */
@@ -162,6 +162,11 @@ final class ChildProcess {
 
     /** Returns the HTTP address, or "off". Blocks until the process is ready. */
     String httpAddress() {
+        return readyLine().group(5);
+    }
+
+    /** Returns the addresses of the etcd API, or null. Blocks until the process is ready. */
+    @Nullable String etcdAddresses() {
         return readyLine().group(4);
     }
 

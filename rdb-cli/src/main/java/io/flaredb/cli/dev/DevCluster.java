@@ -148,7 +148,12 @@ final class DevCluster implements AutoCloseable {
         return "endpoints "
                 + nodes.stream().map(ChildProcess::address).collect(Collectors.joining(","))
                 + " cluster "
-                + nodes.getFirst().clusterId();
+                + nodes.getFirst().clusterId()
+                + (nodes.getFirst().etcdAddresses() == null
+                        ? ""
+                        : nodes.stream()
+                                .map(ChildProcess::etcdAddresses)
+                                .collect(Collectors.joining(",", " etcd ", "")));
     }
 
     /** Returns the HTTP addresses of the nodes, separated by commas. */

@@ -60,6 +60,9 @@ public final class EtcdStateMachine implements StateMachineExtension {
                             UnsafeByteOperations.unsafeWrap(command.payload().unsafeArray()));
             KeySpaceUpdate update = new KeySpaceUpdate(batch, command.namespace(), limits, deletes);
             try {
+                if (command.kind() == Command.Extension.Kind.WRITE) {
+                    SpaceAlarms.checkInactive(update.state());
+                }
                 CommandResult.Opaque result = execute(request, update);
                 update.saveState();
                 return result;
@@ -80,6 +83,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 case LEASE_REVOKE -> leases.revoke(request.getLeaseRevoke().getID());
                 case LEASE_RENEWAL ->
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
+                case ALARM ->
+                        response.setAlarm(SpaceAlarms.change(update.state(), request.getAlarm()));
                 case DUE_WORK -> {
                     leases.expire(request.getDueWork());
                     if (request.getDueWork().getSweep()) {

@@ -72,6 +72,12 @@ public final class EtcdStoreExtension implements StoreExtension {
             case LEASE_TIME_TO_LIVE -> reads.timeToLive(request.getLeaseTimeToLive());
             case LEASE_LEASES -> reads.leases();
             case STATE -> reads.state();
+            case STATUS -> new MaintenanceReads(engine, reads).status();
+            case HASH -> new MaintenanceReads(engine, reads).hash(request.getHash());
+            case ALARM ->
+                    RequestTraits.changesAlarm(request)
+                            ? update(Permissions.ADMIN, call, Kind.DELETE, false, call.payload())
+                            : new MaintenanceReads(engine, reads).alarms();
             case DUE_WORK, REQUEST_NOT_SET ->
                     throw new IllegalArgumentException(
                             "request is "

@@ -2,6 +2,7 @@ package io.flaredb.etcd.request;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.AlarmRequest.AlarmAction;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.PutRequest;
@@ -35,7 +36,15 @@ public final class RequestTraits {
             case LEASE_TIME_TO_LIVE, LEASE_LEASES -> KvMethod.EXTENSION_SCAN;
             case COMPACT, LEASE_GRANT, LEASE_REVOKE, DUE_WORK -> KvMethod.EXTENSION_WRITE;
             case LEASE_RENEWAL -> KvMethod.EXTENSION_RENEW;
+            case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
+            case ALARM ->
+                    changesAlarm(request) ? KvMethod.EXTENSION_WRITE : KvMethod.EXTENSION_SCAN;
         };
+    }
+
+    static boolean changesAlarm(KeySpaceRequest request) {
+        AlarmAction action = request.getAlarm().getAction();
+        return action == AlarmAction.ACTIVATE || action == AlarmAction.DEACTIVATE;
     }
 
     /** Returns whether any replica may serve a request, without confirming that it is current. */

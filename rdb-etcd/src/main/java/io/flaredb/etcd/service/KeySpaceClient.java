@@ -17,6 +17,8 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreNode;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
@@ -24,6 +26,7 @@ import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends requests to one key space through the store's request path. That path authorizes them, and
@@ -84,6 +87,31 @@ public final class KeySpaceClient {
                                 : CompletableFuture.completedFuture(response));
     }
 
+    /**
+     * Executes a read on this store's replica, which may be outdated or have no leader. If that
+     * replica does not exist or cannot serve the read, the leader executes it.
+     */
+    public CompletableFuture<KeySpaceResponse> readReplica(
+            KeySpaceRequest read, RequestContext context) {
+        RegionPeer replica;
+        try {
+            replica = node.regionOf(namespace.prefix());
+        } catch (RegionException | IllegalStateException _) { // the latter before the store joins
+            return send(read, context);
+        }
+        RegionContext target =
+                ANY_REPLICA.toBuilder()
+                        .setClusterId(node.identity().clusterId())
+                        .setRegionId(replica.id().value())
+                        .setRegionEpoch(replica.descriptor().getEpoch())
+                        .build();
+        return send(read, target, context)
+                .thenCompose(response ->
+                        response.hasRegionError()
+                                ? send(read, context)
+                                : CompletableFuture.completedFuture(unwrap(response)));
+    }
+
     /** The write has been applied, so a failure must not claim that it had no effect. */
     private CompletableFuture<KeySpaceResponse> replay(
             KeySpaceRequest write, long revision, RequestContext context) {
@@ -101,10 +129,16 @@ public final class KeySpaceClient {
 
     private CompletableFuture<KeySpaceResponse> send(
             KeySpaceRequest request, RequestContext context) {
+        return send(request, RequestTraits.isSerializable(request) ? ANY_REPLICA : null, context)
+                .thenApply(this::unwrap);
+    }
+
+    private CompletableFuture<ExtensionResponse> send(
+            KeySpaceRequest request, @Nullable RegionContext target, RequestContext context) {
         var envelope =
                 ExtensionRequest.newBuilder().setKey(prefix).setPayload(request.toByteString());
-        if (RequestTraits.isSerializable(request)) {
-            envelope.setContext(ANY_REPLICA);
+        if (target != null) {
+            envelope.setContext(target);
         }
         CompletableFuture<ExtensionResponse> outcome = new CompletableFuture<>();
         node.handler()
@@ -123,7 +157,7 @@ public final class KeySpaceClient {
                                 outcome.completeExceptionally(new EtcdException(statusOf(failure)));
                             }
                         });
-        return outcome.thenApply(this::unwrap);
+        return outcome;
     }
 
     private KeySpaceResponse unwrap(ExtensionResponse envelope) {
@@ -147,7 +181,9 @@ public final class KeySpaceClient {
             case UNKNOWN, ABORTED -> EtcdError.TIMED_OUT.status();
             case RESOURCE_EXHAUSTED -> EtcdError.TOO_MANY_REQUESTS.status();
             case FAILED_PRECONDITION ->
-                    Status.FAILED_PRECONDITION.withDescription(failure.message());
+                    failure.isNotWritable()
+                            ? EtcdError.NO_SPACE.status()
+                            : Status.FAILED_PRECONDITION.withDescription(failure.message());
             case CANCELLED -> Status.CANCELLED.withDescription(failure.message());
             case DATA_LOSS -> Status.DATA_LOSS.withDescription(failure.message());
             case INTERNAL -> Status.INTERNAL.withDescription(failure.message());

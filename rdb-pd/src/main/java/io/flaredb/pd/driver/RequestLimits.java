@@ -30,6 +30,8 @@ final class RequestLimits {
     private static final int MAX_DESCRIPTOR_BYTES = 16 * 1024;
 
     private static final int MAX_STATS_BYTES = 256;
+    private static final int MAX_SERVICES = 64;
+    private static final int MAX_SERVICE_BYTES = 512;
     private static final int MAX_VERSION_BYTES = 256;
     private static final Pattern IMPAIRMENT = Pattern.compile("\\p{Print}{0,160}");
     private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
@@ -59,7 +61,9 @@ final class RequestLimits {
             checkTraffic(heartbeat.getTraffic());
         }
         StoreStats stats = heartbeat.getStats();
-        checkSize("stats", stats, MAX_STATS_BYTES);
+        checkSize("stats", stats.toBuilder().clearServiceUrls().build(), MAX_STATS_BYTES);
+        checkAtMost("the number of service_urls", stats.getServiceUrlsCount(), MAX_SERVICES);
+        checkSize("stats", stats, MAX_STATS_BYTES + MAX_SERVICES * MAX_SERVICE_BYTES);
         if (!IMPAIRMENT.matcher(stats.getImpairment()).matches()) {
             throw new PlacementDriverException.InvalidRequest(
                     "impairment is invalid; it must have at most 160 printable ASCII characters");

@@ -12,6 +12,7 @@ import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
+import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.LogRateLimiter;
@@ -21,6 +22,7 @@ import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
@@ -91,6 +93,7 @@ public final class HeartbeatTask implements Runnable {
     private final PolicyFile policy;
     private final PdClient pd;
     private final StoreAddressCache addresses;
+    private final ServiceDirectory services;
     private final PeerRegistry regions;
     private final ConfChangeCoordinator confChanges;
     private final MembershipVerifier verifier;
@@ -142,6 +145,7 @@ public final class HeartbeatTask implements Runnable {
             PolicyFile policy,
             PdClient pd,
             StoreAddressCache addresses,
+            ServiceDirectory services,
             PeerRegistry regions,
             ConfChangeCoordinator confChanges,
             RangeChangeCoordinator rangeChanges,
@@ -165,6 +169,7 @@ public final class HeartbeatTask implements Runnable {
         this.policy = policy;
         this.pd = pd;
         this.addresses = addresses;
+        this.services = services;
         this.regions = regions;
         this.confChanges = confChanges;
         this.verifier = verifier;
@@ -203,7 +208,9 @@ public final class HeartbeatTask implements Runnable {
             regions.compactLogs();
         }
         reportStore();
-        addresses.update(pd.stores(self.clusterId()));
+        List<StoreStatus> stores = pd.stores(self.clusterId());
+        addresses.update(stores);
+        services.update(stores);
         for (List<RegionPeer> batch :
                 Lists.partition(List.copyOf(regions.all()), MAX_BATCH_REGIONS)) {
             reportStoreIfOverdue();
@@ -294,6 +301,7 @@ public final class HeartbeatTask implements Runnable {
                                         .setAvailableBytes(stats.freeDiskBytes())
                                         .setImpairment(condition.diagnosis().impairment())
                                         .setUsedBytes(stats.sstBytes())
+                                        .putAllServiceUrls(services.ownUrls())
                                         .setRegionCount(regions.all().size())
                                         .setLogPosition(engine.replicas().durableLogPosition())
                                         .setWritable(engine.replicas().notWritableReason() == null))

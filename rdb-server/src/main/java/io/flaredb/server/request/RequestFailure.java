@@ -1,6 +1,8 @@
 package io.flaredb.server.request;
 
+import com.google.common.base.Throwables;
 import io.flaredb.client.internal.session.SessionExpiredException;
+import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SessionExpired;
@@ -72,6 +74,11 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
             }
         }
         return null;
+    }
+
+    /** Returns whether a forwarded write was rejected because its region has no disk space. */
+    public boolean isNotWritable() {
+        return cause != null && Throwables.getRootCause(cause) instanceof StoreNotWritableException;
     }
 
     /** Returns the region error that an exception represents, or null if it represents none. */

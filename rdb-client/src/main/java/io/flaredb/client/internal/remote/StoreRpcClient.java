@@ -11,6 +11,7 @@ import io.flaredb.client.internal.routing.Route;
 import io.flaredb.client.internal.routing.StoreHealth;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
@@ -490,7 +491,8 @@ final class StoreRpcClient {
                     new RequestRejectedException(
                             route.store()
                                     + " rejects writes: "
-                                    + error.getStoreNotWritable().getReason());
+                                    + error.getStoreNotWritable().getReason(),
+                            new StoreNotWritableException(error.getStoreNotWritable().getReason()));
             case CLUSTER_MISMATCH ->
                     onRegionMissing(
                             route,

@@ -1,0 +1,127 @@
+package io.flaredb.etcd.request;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.ReadBudget;
+import io.flaredb.etcd.mvcc.TxnPlan;
+import io.flaredb.etcd.proto.AlarmResponse;
+import io.flaredb.etcd.proto.AlarmType;
+import io.flaredb.etcd.proto.HashPage;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.PageHash;
+import io.flaredb.etcd.proto.StatusResponse;
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.zip.CRC32C;
+
+/** Builds the read operations of etcd's {@code Maintenance} service. */
+record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
+    /** A larger key space has an estimated size. */
+    private static final int EXACT_SIZE_BYTES = 256 << 10;
+
+    /** Clients expect that even an empty database has a size. */
+    private static final int MIN_SIZE_BYTES = 4_096;
+
+    private static final int HASH_PAGE_BYTES = 4 << 20;
+    private static final ByteString ALL_KEYS = ByteString.copyFrom(new byte[1]);
+
+    /** Describes the replica that executes the read. */
+    ExtensionOperation status() {
+        return reads.snapshotRead(
+                Permissions.NONE,
+                (reader, state, region) -> {
+                    long sizeBytes =
+                            engine.rangeEstimator()
+                                    .estimate(reader.layout().namespace().range(), EXACT_SIZE_BYTES)
+                                    .bytes();
+                    GroupState group = region.state();
+                    RaftPeer leader = group.leader();
+                    long appliedIndex = engine.appliedIndex(region.id());
+                    var status =
+                            StatusResponse.newBuilder()
+                                    .setDbSize(Math.max(MIN_SIZE_BYTES, sizeBytes))
+                                    .setDbSizeInUse(Math.max(MIN_SIZE_BYTES, sizeBytes))
+                                    .setLeader(leader == null ? 0 : leader.storeId())
+                                    .setRaftTerm(group.term())
+                                    .setRaftIndex(appliedIndex)
+                                    .setRaftAppliedIndex(appliedIndex);
+                    for (var alarm : alarmsOf(state, region).getAlarmsList()) {
+                        status.addErrors(
+                                "memberID:%s alarm:%s "
+                                        .formatted(
+                                                Long.toUnsignedString(alarm.getMemberID()),
+                                                alarm.getAlarm()));
+                    }
+                    return KeySpaceResponse.newBuilder().setStatus(status);
+                });
+    }
+
+    ExtensionOperation alarms() {
+        return reads.snapshotRead(
+                Permissions.NONE,
+                (_, state, region) ->
+                        KeySpaceResponse.newBuilder().setAlarm(alarmsOf(state, region)));
+    }
+
+    private AlarmResponse alarmsOf(KeySpaceState state, RegionPeer region) {
+        var alarms = AlarmResponse.newBuilder();
+        state.getAlarmedMembersList()
+                .forEach(id ->
+                        alarms.addAlarmsBuilder().setMemberID(id).setAlarm(AlarmType.NOSPACE));
+        long self = region.self().getStoreId();
+        if (isOutOfSpace(region) && !state.getAlarmedMembersList().contains(self)) {
+            alarms.addAlarmsBuilder().setMemberID(self).setAlarm(AlarmType.NOSPACE);
+        }
+        return alarms.build();
+    }
+
+    /** One full disk is no reason for an alarm if the other replicas can continue. */
+    private boolean isOutOfSpace(RegionPeer region) {
+        return region.isLeader()
+                && (region.lacksQuorumWithDiskSpace()
+                        || (engine.replicas().diskSpace().isLow()
+                                && region.successorsWithDiskSpace().isEmpty()));
+    }
+
+    /** Adds up the checksums of entries, so the total does not depend on where pages end. */
+    ExtensionOperation hash(HashPage page) {
+        return reads.snapshotRead(
+                Permissions.ADMIN,
+                (reader, state, _) -> {
+                    long revision =
+                            page.getRevision() > 0 ? page.getRevision() : state.getRevision();
+                    boolean isFirst = page.getStartKey().isEmpty();
+                    TxnPlan.checkRevision(
+                            revision,
+                            isFirst ? state.getCompactRevision() : state.getSweepRevision(),
+                            state.getRevision());
+                    var response = KeySpaceResponse.newBuilder();
+                    var hash = PageHash.newBuilder().setCompactRevision(state.getCompactRevision());
+                    long[] sizeBytes = {0};
+                    reader.scan(
+                            page.getStartKey(),
+                            ALL_KEYS,
+                            ChangePosition.after(revision),
+                            ReadBudget.unlimited(),
+                            version -> {
+                                if (sizeBytes[0] >= HASH_PAGE_BYTES) {
+                                    response.setResumeKey(version.key());
+                                    return false;
+                                }
+                                KeyValue entry = reader.keyValue(version);
+                                sizeBytes[0] += entry.getSerializedSize();
+                                CRC32C checksum = new CRC32C();
+                                checksum.update(entry.toByteArray());
+                                hash.setSum(hash.getSum() + (int) checksum.getValue());
+                                return true;
+                            });
+                    return response.setHash(hash);
+                });
+    }
+}

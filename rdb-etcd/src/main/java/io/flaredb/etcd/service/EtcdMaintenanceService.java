@@ -1,0 +1,142 @@
+package io.flaredb.etcd.service;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.proto.AlarmRequest;
+import io.flaredb.etcd.proto.AlarmResponse;
+import io.flaredb.etcd.proto.AlarmType;
+import io.flaredb.etcd.proto.DefragmentResponse;
+import io.flaredb.etcd.proto.HashKVRequest;
+import io.flaredb.etcd.proto.HashKVResponse;
+import io.flaredb.etcd.proto.HashPage;
+import io.flaredb.etcd.proto.HashRequest;
+import io.flaredb.etcd.proto.HashResponse;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.MaintenanceGrpc;
+import io.flaredb.etcd.proto.StatusRequest;
+import io.flaredb.etcd.proto.StatusResponse;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.BindableService;
+import io.grpc.ServerServiceDefinition;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Serves etcd's {@code Maintenance} service. As in etcd, the status and the hashes describe the
+ * replica on this node. A node without a replica asks the leader. Thread-safe.
+ */
+public final class EtcdMaintenanceService implements BindableService {
+    /** The release of etcd whose behavior FlareDB has. Kubernetes selects features by it. */
+    public static final String ETCD_VERSION = "3.5.16";
+
+    private final KeySpaceClient keySpace;
+    private final CallBinder binder;
+
+    public EtcdMaintenanceService(KeySpaceClient keySpace, CallBinder binder) {
+        this.keySpace = keySpace;
+        this.binder = binder;
+    }
+
+    @Override
+    public ServerServiceDefinition bindService() {
+        return UnofferedMethods.addTo(
+                ServerServiceDefinition.builder(MaintenanceGrpc.getServiceDescriptor())
+                        .addMethod(MaintenanceGrpc.getStatusMethod(), binder.unary(this::status))
+                        .addMethod(MaintenanceGrpc.getAlarmMethod(), binder.unary(this::alarm))
+                        .addMethod(MaintenanceGrpc.getHashMethod(), binder.unary(this::hash))
+                        .addMethod(MaintenanceGrpc.getHashKVMethod(), binder.unary(this::hashKv))
+                        .addMethod(
+                                MaintenanceGrpc.getDefragmentMethod(),
+                                binder.unary((_, _) ->
+                                        CompletableFuture.completedFuture(
+                                                DefragmentResponse.getDefaultInstance()))),
+                Map.of(
+                        MaintenanceGrpc.getSnapshotMethod(),
+                        "use 'flaredb backup create'",
+                        MaintenanceGrpc.getMoveLeaderMethod(),
+                        "use 'flaredb region transfer-leader'",
+                        MaintenanceGrpc.getDowngradeMethod(),
+                        "'flaredb store list' shows the versions of the nodes"));
+    }
+
+    private CompletableFuture<StatusResponse> status(
+            StatusRequest request, RequestContext context) {
+        return keySpace.readReplica(
+                        KeySpaceRequest.newBuilder().setStatus(request).build(), context)
+                .thenApply(response -> {
+                    var status =
+                            response.getStatus().toBuilder()
+                                    .setHeader(keySpace.header(response.getRevision()))
+                                    .setVersion(ETCD_VERSION);
+                    if (status.getLeader() == 0) {
+                        status.addErrors(
+                                String.valueOf(EtcdError.NO_LEADER.status().getDescription()));
+                    }
+                    return status.build();
+                });
+    }
+
+    public CompletableFuture<AlarmResponse> alarm(AlarmRequest request, RequestContext context) {
+        if (request.getAction() == AlarmRequest.AlarmAction.ACTIVATE
+                && request.getAlarm() == AlarmType.CORRUPT) {
+            throw UnofferedMethods.failure(
+                    "the alarm CORRUPT", "use 'flaredb region check-consistency'");
+        }
+        return keySpace.execute(KeySpaceRequest.newBuilder().setAlarm(request).build(), context)
+                .thenApply(response -> {
+                    boolean isFiltered = request.getAlarm() != AlarmType.NONE;
+                    var alarms =
+                            AlarmResponse.newBuilder()
+                                    .setHeader(keySpace.header(response.getRevision()));
+                    response.getAlarm().getAlarmsList().stream()
+                            .filter(each -> !isFiltered || each.getAlarm() == request.getAlarm())
+                            .forEach(alarms::addAlarms);
+                    return alarms.build();
+                });
+    }
+
+    private CompletableFuture<HashResponse> hash(HashRequest request, RequestContext context) {
+        return hashKv(HashKVRequest.getDefaultInstance(), context)
+                .thenApply(response ->
+                        HashResponse.newBuilder()
+                                .setHeader(response.getHeader())
+                                .setHash(response.getHash())
+                                .build());
+    }
+
+    private CompletableFuture<HashKVResponse> hashKv(
+            HashKVRequest request, RequestContext context) {
+        CompletableFuture<HashKVResponse> result = new CompletableFuture<>();
+        hashFrom(ByteString.EMPTY, request.getRevision(), 0, context, result);
+        return result;
+    }
+
+    /** Uses no chain of futures, whose length would grow with the key space. */
+    private void hashFrom(
+            ByteString startKey,
+            long revision,
+            int sumBefore,
+            RequestContext context,
+            CompletableFuture<HashKVResponse> result) {
+        var page = HashPage.newBuilder().setRevision(revision).setStartKey(startKey);
+        keySpace.readReplica(KeySpaceRequest.newBuilder().setHash(page).build(), context)
+                .whenComplete((response, error) -> {
+                    if (error != null) {
+                        result.completeExceptionally(error);
+                        return;
+                    }
+                    int sum = sumBefore + response.getHash().getSum();
+                    if (response.getResumeKey().isEmpty()) {
+                        result.complete(
+                                HashKVResponse.newBuilder()
+                                        .setHeader(keySpace.header(response.getRevision()))
+                                        .setHash(sum)
+                                        .setCompactRevision(response.getHash().getCompactRevision())
+                                        .build());
+                    } else {
+                        long fixed = revision > 0 ? revision : response.getRevision();
+                        hashFrom(response.getResumeKey(), fixed, sum, context, result);
+                    }
+                });
+    }
+}

@@ -1,0 +1,74 @@
+package io.flaredb.server.placement;
+
+import io.flaredb.proto.pd.StoreLifecycle;
+import io.flaredb.proto.pd.StoreStatus;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * The URLs at which stores offer the services of extensions. A store reports its URLs in its
+ * heartbeats, and learns those of the other stores from the placement driver. Thread-safe.
+ */
+public final class ServiceDirectory {
+    /** The placement driver's limit. */
+    private static final int MAX_SERVICES = 64;
+
+    /**
+     * A store that offers a service.
+     *
+     * @param storeAddress the advertised address of the store's own port
+     */
+    public record Provider(long storeId, String storeAddress, String url) {}
+
+    private final Map<String, String> ownUrls = new ConcurrentHashMap<>();
+    private final Runnable triggerHeartbeat;
+    private volatile List<StoreStatus> stores = List.of();
+
+    public ServiceDirectory(Runnable triggerHeartbeat) {
+        this.triggerHeartbeat = triggerHeartbeat;
+    }
+
+    /**
+     * Announces a service of this store until the process ends.
+     *
+     * @throws IllegalArgumentException if the store has too many services
+     */
+    public synchronized void publish(String service, String url) {
+        if (ownUrls.size() >= MAX_SERVICES && !ownUrls.containsKey(service)) {
+            throw new IllegalArgumentException(
+                    "cannot serve %s; a store has at most %d additional ports"
+                            .formatted(service, MAX_SERVICES));
+        }
+        ownUrls.put(service, url);
+        triggerHeartbeat.run();
+    }
+
+    /** Returns the URL of each service of this store. */
+    public Map<String, String> ownUrls() {
+        return Map.copyOf(ownUrls);
+    }
+
+    /** Accepts the placement driver's list of all stores. */
+    public void update(List<StoreStatus> latest) {
+        stores = List.copyOf(latest);
+    }
+
+    /**
+     * Returns the providers of a service as of the last heartbeat. They include stores that are
+     * down, but none that has been decommissioned, replaced or removed.
+     */
+    public List<Provider> providersOf(String service) {
+        return stores.stream()
+                .filter(each ->
+                        each.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED
+                                && !each.getStore().getAddress().isEmpty()
+                                && each.getStats().containsServiceUrls(service))
+                .map(each ->
+                        new Provider(
+                                each.getStore().getId(),
+                                each.getStore().getAddress(),
+                                each.getStats().getServiceUrlsOrThrow(service)))
+                .toList();
+    }
+}
