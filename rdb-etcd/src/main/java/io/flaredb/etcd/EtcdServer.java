@@ -9,6 +9,10 @@ import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.etcd.service.StreamTerminator;
+import io.flaredb.etcd.watch.EtcdWatchDispatcher;
+import io.flaredb.etcd.watch.EtcdWatchLimits;
+import io.flaredb.etcd.watch.EtcdWatchService;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.EventLoops;
@@ -35,6 +39,8 @@ public final class EtcdServer implements AutoCloseable {
 
     private final StoreNode node;
     private final Namespace namespace;
+    private final StreamTerminator terminator;
+    private final EtcdWatchDispatcher watches;
     private final RpcServer server;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
 
@@ -45,6 +51,10 @@ public final class EtcdServer implements AutoCloseable {
         KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
         CallBinder binder = new CallBinder(loops, store.responseBudget());
         EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
+        terminator = new StreamTerminator(keySpace);
+        watches =
+                new EtcdWatchDispatcher(
+                        keySpace, node.watches().resources(), EtcdWatchLimits.DEFAULT);
         server =
                 RpcServer.start(
                         address,
@@ -57,7 +67,8 @@ public final class EtcdServer implements AutoCloseable {
                                         store.options().environment().accessControl(),
                                         keySpace,
                                         binder),
-                                new EtcdLeaseService(keySpace, binder)),
+                                terminator.guard(new EtcdLeaseService(keySpace, binder)),
+                                terminator.guard(new EtcdWatchService(watches))),
                         STOP_GRACE,
                         loops);
         members.publish(server.address());
@@ -117,6 +128,9 @@ public final class EtcdServer implements AutoCloseable {
     @Override
     public void close() {
         isolated.complete(false);
+        server.stopAccepting();
+        terminator.close();
+        watches.close();
         server.close();
     }
 }

@@ -15,7 +15,7 @@ import java.util.concurrent.ConcurrentHashMap;
  * watches are normally closed by the client and would otherwise delay a graceful shutdown.
  * Thread-safe.
  */
-final class StreamRegistry implements ServerInterceptor {
+public final class StreamRegistry implements ServerInterceptor {
     private final Status closeStatus;
     private final Set<SynchronizedCall<?, ?>> open = ConcurrentHashMap.newKeySet();
     private volatile boolean shutDown;
@@ -25,7 +25,7 @@ final class StreamRegistry implements ServerInterceptor {
      *
      * @param closeStatus the status that clients receive when the server closes their streams
      */
-    StreamRegistry(Status closeStatus) {
+    public StreamRegistry(Status closeStatus) {
         this.closeStatus = closeStatus;
     }
 
@@ -56,8 +56,17 @@ final class StreamRegistry implements ServerInterceptor {
     }
 
     /** Closes all open streams. Streams that open later are closed immediately. */
-    void closeAll() {
+    public void closeAll() {
         shutDown = true;
+        closeOpen();
+    }
+
+    public boolean isEmpty() {
+        return open.isEmpty();
+    }
+
+    /** Closes the open streams, and accepts further ones. */
+    public void closeOpen() {
         open.forEach(stream -> stream.close(closeStatus, new Metadata()));
     }
 }

@@ -8,7 +8,7 @@ import io.flaredb.etcd.proto.KeyChange;
  *
  * @param ordinal orders the changes of one revision
  */
-public record ChangePosition(long revision, int ordinal) {
+public record ChangePosition(long revision, int ordinal) implements Comparable<ChangePosition> {
     /** Returns the position of a revision's first change. */
     public static ChangePosition startOf(long revision) {
         return new ChangePosition(revision, 0);
@@ -28,7 +28,14 @@ public record ChangePosition(long revision, int ordinal) {
     }
 
     public boolean isBefore(ChangePosition other) {
-        return revision != other.revision ? revision < other.revision : ordinal < other.ordinal;
+        return compareTo(other) < 0;
+    }
+
+    @Override
+    public int compareTo(ChangePosition other) {
+        return revision != other.revision
+                ? Long.compare(revision, other.revision)
+                : Integer.compare(ordinal, other.ordinal);
     }
 
     public ChangePosition next() {

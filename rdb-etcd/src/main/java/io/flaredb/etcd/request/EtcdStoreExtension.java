@@ -69,6 +69,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 }
                 yield leaseUpdate(request, call, Kind.RENEWAL);
             }
+            case HISTORY -> new HistoryQuery(engine, request.getHistory()).toOperation(reads);
             case LEASE_TIME_TO_LIVE -> reads.timeToLive(request.getLeaseTimeToLive());
             case LEASE_LEASES -> reads.leases();
             case STATE -> reads.state();

@@ -179,7 +179,7 @@ final class KeySpaceReads {
                 permissions, null, null, region -> runOnSnapshot(query, region));
     }
 
-    private ByteString runOnSnapshot(Query query, RegionPeer region) {
+    ByteString runOnSnapshot(Query query, RegionPeer region) {
         return engine.extensions().atSnapshot(snapshot -> run(query, snapshot, region));
     }
 

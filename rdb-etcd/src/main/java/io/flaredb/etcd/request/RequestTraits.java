@@ -35,6 +35,7 @@ public final class RequestTraits {
             case STATE, REQUEST_NOT_SET -> KvMethod.EXTENSION_GET;
             case LEASE_TIME_TO_LIVE, LEASE_LEASES -> KvMethod.EXTENSION_SCAN;
             case COMPACT, LEASE_GRANT, LEASE_REVOKE, DUE_WORK -> KvMethod.EXTENSION_WRITE;
+            case HISTORY -> KvMethod.EXTENSION_SCAN;
             case LEASE_RENEWAL -> KvMethod.EXTENSION_RENEW;
             case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
             case ALARM ->

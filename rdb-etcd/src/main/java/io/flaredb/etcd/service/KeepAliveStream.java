@@ -41,6 +41,7 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
         call.disableAutoRequest();
         call.setOnReadyHandler(this::proceed);
         call.setOnCancelHandler(() -> ended = true);
+        call.setOnCloseHandler(() -> ended = true);
         call.request(EtcdStoreExtension.MAX_RENEWALS);
     }
 

@@ -24,6 +24,7 @@ import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.Status;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -52,6 +53,21 @@ public final class KeySpaceClient {
         this.node = node;
         this.namespace = namespace;
         this.prefix = ByteStrings.toProto(namespace.prefix());
+    }
+
+    /** Like {@link #AS_NODE}, but each forwarded request has a timeout. */
+    public static RequestContext asNode(Duration timeout) {
+        return new RequestContext() {
+            @Override
+            public CallerIdentity caller() {
+                return CallerIdentity.NODE;
+            }
+
+            @Override
+            public Duration remainingTime() {
+                return timeout;
+            }
+        };
     }
 
     public Namespace namespace() {

@@ -10,11 +10,11 @@ import java.io.InputStream;
  * Lets a server reset a response stream. Closing a call would queue the status behind the unsent
  * data. A gRPC server resets a stream, and drops that data, only if a marshaller throws.
  */
-final class StreamReset {
+public final class StreamReset {
     private StreamReset() {}
 
     /** Returns a descriptor whose stream is reset when the instance {@code reset} is sent. */
-    static <Q, R> MethodDescriptor<Q, R> resettable(MethodDescriptor<Q, R> method, R reset) {
+    public static <Q, R> MethodDescriptor<Q, R> resettable(MethodDescriptor<Q, R> method, R reset) {
         Marshaller<R> responses =
                 new Marshaller<>() {
                     @Override

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param <V> the values; one range may have many
  */
-final class RangeIndex<V> {
+public final class RangeIndex<V> {
     private static final class Node<V> {
         final Bytes start;
         final Bytes end;
@@ -52,7 +52,7 @@ final class RangeIndex<V> {
 
     private @Nullable Node<V> root;
 
-    void add(KeyRange range, V value) {
+    public void add(KeyRange range, V value) {
         root = add(root, range, value);
     }
 
@@ -75,7 +75,7 @@ final class RangeIndex<V> {
                 : node.withChildren(node.left, child);
     }
 
-    void remove(KeyRange range, V value) {
+    public void remove(KeyRange range, V value) {
         root = remove(root, range, value);
     }
 
@@ -103,7 +103,7 @@ final class RangeIndex<V> {
     }
 
     /** Visits the values whose range contains a key. The action must not change the index. */
-    void forEachContaining(Bytes key, Consumer<V> action) {
+    public void forEachContaining(Bytes key, Consumer<V> action) {
         visit(root, key, action);
     }
 

@@ -15,7 +15,7 @@ import java.util.Map;
  * Decides whether a caller may watch a range, from its permissions and from the limits on the
  * number of watches. It records denials in the audit log. Never blocks. Thread-safe.
  */
-final class WatchAdmission {
+public final class WatchAdmission {
     private static final String RPC = "WatchRegion";
 
     private final AccessControl access;
@@ -23,7 +23,7 @@ final class WatchAdmission {
     private final Map<String, Integer> countByUser = new HashMap<>(); // guarded by this
     private int count; // guarded by this
 
-    WatchAdmission(AccessControl access, WatchLimits limits) {
+    public WatchAdmission(AccessControl access, WatchLimits limits) {
         this.access = access;
         this.limits = limits;
     }
@@ -43,7 +43,7 @@ final class WatchAdmission {
     }
 
     /** Checks the same permission for the RPC with the given name. */
-    void authorize(String rpc, CallerIdentity caller, KeyRange range) {
+    public void authorize(String rpc, CallerIdentity caller, KeyRange range) {
         try {
             if (!access.isEnabled() || access.privilegesOf(caller).allows(KeyAccess.READ, range)) {
                 return;
@@ -74,7 +74,7 @@ final class WatchAdmission {
     }
 
     /** Counts a watch until it is {@link #release released}. */
-    synchronized void acquire(CallerIdentity caller) {
+    public synchronized void acquire(CallerIdentity caller) {
         if (count >= limits.maxWatches()) {
             throw tooMany("the store has " + count);
         }
@@ -95,7 +95,7 @@ final class WatchAdmission {
                         .formatted(usage));
     }
 
-    synchronized void release(CallerIdentity caller) {
+    public synchronized void release(CallerIdentity caller) {
         count--;
         if (caller.kind() == CallerIdentity.Kind.USER) {
             countByUser.computeIfPresent(caller.name(), (_, own) -> own == 1 ? null : own - 1);

@@ -59,6 +59,7 @@ final class WatchDispatcher {
     private final WatchAdmission admission;
     private final WatchLimits limits;
     private final WatchMetrics metrics;
+    private final UnsentEventBudget budget;
     private final WatchLoop loop = new WatchLoop(this::runRound);
     private final CompletableFuture<Void> drained = new CompletableFuture<>();
 
@@ -72,28 +73,18 @@ final class WatchDispatcher {
     /** The streams with an unsent response, the oldest first. */
     private final SequencedSet<Stream> sending = new LinkedHashSet<>();
 
-    private long usedBytes;
-    private volatile long publishedBytes;
     private int scans;
     private int loads;
     private long lastTickNanos = System.nanoTime();
 
     private boolean closing;
 
-    WatchDispatcher(
-            WatchPageReader pages,
-            WatchAdmission admission,
-            WatchLimits limits,
-            WatchMetrics metrics) {
+    WatchDispatcher(WatchPageReader pages, WatchResources resources) {
         this.pages = pages;
-        this.admission = admission;
-        this.limits = limits;
-        this.metrics = metrics;
-    }
-
-    /** Returns the size of the unsent responses and pages. Any thread. */
-    long unsentBytes() {
-        return publishedBytes;
+        this.admission = resources.admission();
+        this.limits = resources.limits();
+        this.metrics = resources.metrics();
+        this.budget = resources.budget();
     }
 
     /**
@@ -123,7 +114,6 @@ final class WatchDispatcher {
             Stream next = nextStream();
             if (next == null) {
                 regions.values().forEach(RegionWatchers::clearEncoded);
-                publishedBytes = usedBytes;
                 if (closing && streams.isEmpty()) {
                     drained.complete(null);
                 }
@@ -135,7 +125,7 @@ final class WatchDispatcher {
     }
 
     private @Nullable Stream nextStream() {
-        if (!waitingForMemory.isEmpty() && hasMemory()) {
+        if (!waitingForMemory.isEmpty() && budget.hasCapacity()) {
             return waitingForMemory.removeFirst();
         }
         if (!waitingForScan.isEmpty() && canScan()) {
@@ -147,32 +137,23 @@ final class WatchDispatcher {
         return runnable.isEmpty() ? null : runnable.removeFirst();
     }
 
-    private boolean hasMemory() {
-        return usedBytes < limits.maxUnsentBytes();
-    }
-
-    private boolean isMemoryShort() {
-        return usedBytes >= limits.maxUnsentBytes() / 2;
-    }
-
     private boolean canScan() {
-        return scans < MAX_CONCURRENT_SCANS && hasMemory();
+        return scans < MAX_CONCURRENT_SCANS && budget.hasCapacity();
     }
 
     private int responseBytes() {
-        return isMemoryShort() ? SMALL_RESPONSE_BYTES : RESPONSE_BYTES;
+        return budget.isShort() ? SMALL_RESPONSE_BYTES : RESPONSE_BYTES;
     }
 
     private void tick() {
         long now = System.nanoTime();
         long elapsedNanos = now - lastTickNanos;
         lastTickNanos = now;
-        publishedBytes = usedBytes;
         for (RegionWatchers region : regions.values()) {
             region.clearEncoded();
             redirectIfEnded(region);
         }
-        while (isMemoryShort()
+        while (budget.isShort()
                 && !sending.isEmpty()
                 && now - sending.getFirst().lastSentNanos >= limits.stallTimeout().toNanos()) {
             metrics.resets().increment();
@@ -361,7 +342,8 @@ final class WatchDispatcher {
                 boolean wasScanning = current.isScanning();
                 // A page must not wait for memory, because it may be holding that memory itself.
                 boolean advanced =
-                        current.read(response, responseBytes(), hasMemory() || pageBytes > 0);
+                        current.read(
+                                response, responseBytes(), budget.hasCapacity() || pageBytes > 0);
                 setPageBytes(current.pageBytes());
                 (advanced ? runnable : waitingForMemory).add(this);
                 mustRespond |= wasScanning && !current.isScanning(); // a page may be empty
@@ -385,7 +367,7 @@ final class WatchDispatcher {
             progressDue = false;
             lastSentNanos = System.nanoTime();
             unsentBytes = response.getSerializedSize();
-            usedBytes += unsentBytes;
+            budget.add(unsentBytes);
             sending.add(this);
             metrics.events().increment(response.getEventsCount());
             sink.send(response);
@@ -393,13 +375,13 @@ final class WatchDispatcher {
         }
 
         private void onSent() {
-            usedBytes -= unsentBytes;
+            budget.add(-unsentBytes);
             unsentBytes = 0;
             sending.remove(this);
         }
 
         private void setPageBytes(long bytes) {
-            usedBytes += bytes - pageBytes;
+            budget.add(bytes - pageBytes);
             pageBytes = bytes;
         }
 
@@ -416,7 +398,7 @@ final class WatchDispatcher {
         }
 
         private void load(Watcher current) {
-            if (!hasMemory() && pageBytes == 0) {
+            if (!budget.hasCapacity() && pageBytes == 0) {
                 waitingForMemory.add(this);
             } else if (loads == MAX_CONCURRENT_LOADS) {
                 waitingForLoad.add(this);

@@ -44,6 +44,7 @@ public final class WatchHandler implements AutoCloseable {
     private final RegionRouter router;
     private final LockWaitQueue lockWaits;
     private final WatchAdmission admission;
+    private final WatchResources resources;
     private final WatchDispatcher dispatcher;
     private final MetricGroup metrics;
 
@@ -69,19 +70,26 @@ public final class WatchHandler implements AutoCloseable {
         this.lockWaits = lockWaits;
         this.admission = new WatchAdmission(environment.accessControl(), limits);
         this.metrics = environment.newMetricGroup();
-        this.dispatcher =
-                new WatchDispatcher(
-                        new WatchPageReader(engine, readPool, onCorruption),
+        this.resources =
+                new WatchResources(
                         admission,
                         limits,
+                        new UnsentEventBudget(limits.maxUnsentBytes()),
                         WatchMetrics.register(metrics));
+        this.dispatcher =
+                new WatchDispatcher(new WatchPageReader(engine, readPool, onCorruption), resources);
         metrics.gauge(
                 "flaredb.watch.streams", "Open watches, counted once per region", admission::count);
 
         metrics.gauge(
                 "flaredb.watch.unsent.bytes",
                 "Size of the watch responses that clients have not read yet",
-                dispatcher::unsentBytes);
+                resources.budget()::usedBytes);
+    }
+
+    /** Returns the limits and counters, which also apply to the watches of extensions. */
+    public WatchResources resources() {
+        return resources;
     }
 
     /**

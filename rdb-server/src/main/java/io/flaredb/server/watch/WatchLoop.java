@@ -13,10 +13,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The event loop that serves all watches of a store. Its thread starts with the first task. Callers
- * bound the queue: each stream and each region has at most a few tasks in it. Thread-safe.
+ * The event loop that serves all native watches of a store, or those of one extension. Its thread
+ * starts with the first task. Callers bound the queue: each stream and each region has at most a
+ * few tasks in it. Thread-safe.
  */
-final class WatchLoop implements Executor {
+public final class WatchLoop implements Executor {
     private static final Logger log = LoggerFactory.getLogger(WatchLoop.class);
     private static final int TASKS_PER_ROUND = 1_024;
 
@@ -31,7 +32,7 @@ final class WatchLoop implements Executor {
      * @param round runs after each batch of tasks, and returns the nanoseconds until it must run
      *     again
      */
-    WatchLoop(LongSupplier round) {
+    public WatchLoop(LongSupplier round) {
         this.round = round;
     }
 
@@ -46,7 +47,7 @@ final class WatchLoop implements Executor {
     }
 
     /** Returns a trigger that queues a task unless that task is already waiting. */
-    Runnable coalescing(Runnable task) {
+    public Runnable coalescing(Runnable task) {
         AtomicBoolean queued = new AtomicBoolean();
         Runnable run =
                 () -> {
@@ -90,7 +91,7 @@ final class WatchLoop implements Executor {
     }
 
     /** Stops the thread and waits up to {@code timeout} for it. */
-    void close(Duration timeout) {
+    public void close(Duration timeout) {
         synchronized (this) {
             closed = true;
         }

@@ -4,7 +4,7 @@ import io.flaredb.rpc.monitor.MetricGroup;
 import io.micrometer.core.instrument.Counter;
 
 /** The counters of a store's watches. */
-record WatchMetrics(Counter events, Counter resyncs, Counter resets) {
+public record WatchMetrics(Counter events, Counter resyncs, Counter resets) {
     static WatchMetrics register(MetricGroup group) {
         return new WatchMetrics(
                 group.counter("flaredb.watch.events", "Events sent to watchers"),

@@ -3,7 +3,7 @@ package io.flaredb.server.watch;
 import io.flaredb.server.request.RequestFailure;
 
 /** Reports that a permission or a limit does not allow a watch. */
-final class WatchRejectedException extends RuntimeException {
+public final class WatchRejectedException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
     private final RequestFailure.Code code;
@@ -13,7 +13,7 @@ final class WatchRejectedException extends RuntimeException {
         this.code = code;
     }
 
-    RequestFailure failure() {
+    public RequestFailure failure() {
         return new RequestFailure(code, String.valueOf(getMessage()), this);
     }
 }

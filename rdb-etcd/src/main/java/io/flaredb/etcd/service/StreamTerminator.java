@@ -1,0 +1,109 @@
+package io.flaredb.etcd.service;
+
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.rpc.StreamRegistry;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.BindableService;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.ServerInterceptors;
+import io.grpc.Status;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/**
+ * Ends streaming calls when the server stops. It also ends those with the metadata {@code
+ * hasleader=true} when the key space has had no reachable leader for three seconds. Either way, the
+ * client moves to another node. Thread-safe.
+ */
+public final class StreamTerminator implements ServerInterceptor, AutoCloseable {
+    /** The status of the calls that a stopping server ends. */
+    public static final Status STOPPED =
+            Status.UNAVAILABLE.withDescription("etcdserver: server stopped");
+
+    private static final Metadata.Key<String> HAS_LEADER =
+            Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER);
+
+    /** Counting probes instead of time keeps a pause of this process from ending streams. */
+    private static final int MAX_UNANSWERED_PROBES = 6;
+
+    private static final Executor NEXT_PROBE =
+            CompletableFuture.delayedExecutor(500, TimeUnit.MILLISECONDS);
+    private static final RequestContext PROBE = KeySpaceClient.asNode(Duration.ofSeconds(3));
+
+    private final KeySpaceClient keySpace;
+    private final StreamRegistry all = new StreamRegistry(STOPPED);
+    private final StreamRegistry needingLeader = new StreamRegistry(EtcdError.NO_LEADER.status());
+    private final AtomicInteger unansweredProbes = new AtomicInteger();
+    private final AtomicBoolean probing = new AtomicBoolean();
+    private volatile boolean closed;
+
+    public StreamTerminator(KeySpaceClient keySpace) {
+        this.keySpace = keySpace;
+    }
+
+    /** Returns a service whose streams this object ends. */
+    public BindableService guard(BindableService service) {
+        return () -> ServerInterceptors.intercept(service, this);
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+        if (call.getMethodDescriptor().getType() == MethodDescriptor.MethodType.UNARY
+                || !"true".equals(headers.get(HAS_LEADER))) {
+            return all.interceptCall(call, headers, next);
+        }
+        if (probing.compareAndSet(false, true)) {
+            NEXT_PROBE.execute(this::probe);
+        }
+        if (isLeaderless()) {
+            call.close(EtcdError.NO_LEADER.status(), new Metadata());
+            return new ServerCall.Listener<>() {};
+        }
+        return all.interceptCall(
+                call, headers, (inner, same) -> needingLeader.interceptCall(inner, same, next));
+    }
+
+    private boolean isLeaderless() {
+        return unansweredProbes.get() > MAX_UNANSWERED_PROBES;
+    }
+
+    private void probe() {
+        if (closed) {
+            return;
+        }
+        NEXT_PROBE.execute(this::probe);
+        if (needingLeader.isEmpty() && !isLeaderless()) {
+            unansweredProbes.set(0);
+            return;
+        }
+        unansweredProbes.incrementAndGet();
+        if (isLeaderless()) {
+            needingLeader.closeOpen();
+        }
+        var _ =
+                keySpace.state(PROBE)
+                        .whenComplete((_, error) -> {
+                            // Overload is no outage, and reconnecting clients would add to it.
+                            if (error == null
+                                    || Status.fromThrowable(error).getCode()
+                                            == Status.Code.RESOURCE_EXHAUSTED) {
+                                unansweredProbes.set(0);
+                            }
+                        });
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        all.closeAll();
+    }
+}

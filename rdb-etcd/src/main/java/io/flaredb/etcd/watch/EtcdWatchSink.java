@@ -1,0 +1,24 @@
+package io.flaredb.etcd.watch;
+
+import io.flaredb.etcd.proto.WatchResponse;
+import io.grpc.Status;
+
+/** The transport of an {@link EtcdWatchStream}. The dispatcher calls it, so it must not block. */
+public interface EtcdWatchSink {
+    /**
+     * Returns whether the transport accepts another response. After it has returned false, the
+     * transport must call {@link EtcdWatchStream#onReady} when that changes.
+     */
+    boolean isReady();
+
+    void send(WatchResponse response);
+
+    /** Ends the stream after its unsent responses. */
+    void fail(Status status);
+
+    /** Ends a stalled stream and discards its unsent responses. */
+    void reset();
+
+    /** Allows the client one more request. */
+    default void onRequestHandled() {}
+}

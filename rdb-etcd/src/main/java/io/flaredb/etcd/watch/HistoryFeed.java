@@ -1,0 +1,174 @@
+package io.flaredb.etcd.watch;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.proto.Event;
+import io.flaredb.etcd.proto.HistoryPage;
+import io.flaredb.etcd.proto.HistoryRequest;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.server.watch.RangeIndex;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.Set;
+import java.util.TreeMap;
+
+/**
+ * Follows the history of a key space with long polls while the node has watchers. It marks the
+ * watchers of each event, and caches the newest events for them.
+ */
+final class HistoryFeed {
+    private record CachedEvent(Bytes key, Event event) {}
+
+    private final HistoryClient client;
+    private final EtcdWatchLimits limits;
+    private final Runnable onAdvance;
+    private final Set<EtcdWatcher> watchers = new HashSet<>();
+    private final RangeIndex<EtcdWatcher> index = new RangeIndex<>();
+    private final NavigableMap<ChangePosition, CachedEvent> cache = new TreeMap<>();
+
+    /** The cache has every event from this position to {@link #end}. */
+    private ChangePosition cacheStart = ChangePosition.startOf(0);
+
+    /** The cached events have their previous values from this position on. */
+    private ChangePosition previousStart = cacheStart;
+
+    private ChangePosition end = cacheStart;
+    private long cachedBytes;
+    private long versionBase;
+    private int watchersOfPrevious;
+    private boolean polling;
+
+    HistoryFeed(HistoryClient client, EtcdWatchLimits limits, Runnable onAdvance) {
+        this.client = client;
+        this.limits = limits;
+        this.onAdvance = onAdvance;
+    }
+
+    /** Returns the last revision whose events have all been marked. */
+    long revision() {
+        return end.revision() - 1;
+    }
+
+    /** Returns whether the feed is running and has not reached a revision yet. */
+    boolean isBehind(long revision) {
+        return polling && revision() < revision;
+    }
+
+    /** Adds a watcher. A stopped feed starts after the given state. */
+    void add(EtcdWatcher watcher, KeySpaceState state) {
+        watchers.add(watcher);
+        index.add(watcher.range(), watcher);
+        watchersOfPrevious += watcher.wantsPrevious() ? 1 : 0;
+        if (!polling) {
+            polling = true;
+            versionBase = state.getVersionBase();
+            restartAt(ChangePosition.after(state.getRevision()));
+            poll(0);
+        }
+        watcher.markPending(watcher.next(), end);
+    }
+
+    void remove(EtcdWatcher watcher) {
+        watchers.remove(watcher);
+        index.remove(watcher.range(), watcher);
+        watchersOfPrevious -= watcher.wantsPrevious() ? 1 : 0;
+    }
+
+    private void restartAt(ChangePosition position) {
+        cache.clear();
+        cachedBytes = 0;
+        cacheStart = position;
+        previousStart = position;
+        end = position;
+    }
+
+    private void poll(long waitAtIndex) {
+        if (watchers.isEmpty()) {
+            polling = false;
+            restartAt(end);
+            onAdvance.run();
+            return;
+        }
+        boolean withPrevious = watchersOfPrevious > 0;
+        client.page(
+                HistoryRequest.newBuilder()
+                        .setFromRevision(end.revision())
+                        .setFromOrdinal(end.ordinal())
+                        .setUntilRevision(Long.MAX_VALUE)
+                        .setPrevKv(withPrevious)
+                        .setMaxBytes(limits.pageBytes())
+                        .setVersionBase(versionBase)
+                        .setWaitAtIndex(waitAtIndex)
+                        .build(),
+                page -> onPage(page, withPrevious),
+                () -> poll(0));
+    }
+
+    private void onPage(HistoryPage page, boolean withPrevious) {
+        ChangePosition next = EventSlice.nextOf(page);
+        versionBase = page.getVersionBase();
+        if (page.getCompacted()) { // each watcher's own read of the gap cancels it
+            watchers.forEach(watcher -> watcher.markPending(end, next));
+            restartAt(next);
+        }
+        for (int i = 0; i < page.getEventsCount(); i++) {
+            Event event = page.getEvents(i);
+            append(new ChangePosition(event.getKv().getModRevision(), page.getOrdinals(i)), event);
+        }
+        end = next;
+        if (!withPrevious) {
+            previousStart = next;
+        }
+        onAdvance.run();
+        poll(page.getCompleteIndex());
+    }
+
+    private void append(ChangePosition position, Event event) {
+        while (cachedBytes > limits.cacheBytes()) {
+            var oldest = cache.pollFirstEntry();
+            cachedBytes -= memoryOf(oldest.getValue());
+            cacheStart = oldest.getKey().next();
+        }
+        CachedEvent cached =
+                new CachedEvent(Bytes.wrap(event.getKv().getKey().toByteArray()), event);
+        cache.put(position, cached);
+        cachedBytes += memoryOf(cached);
+        ChangePosition following = position.next();
+        index.forEachContaining(
+                cached.key(),
+                watcher -> {
+                    if (watcher.passesFilters(event)) {
+                        watcher.markPending(position, following);
+                    }
+                });
+    }
+
+    private static long memoryOf(CachedEvent cached) {
+        return EventSlice.memoryOf(cached.event()) + cached.key().size();
+    }
+
+    /** Returns whether the cache has a watcher's pending events. */
+    boolean hasCached(EtcdWatcher watcher) {
+        return !watcher.next().isBefore(cacheStart)
+                && !(watcher.wantsPrevious() && watcher.next().isBefore(previousStart));
+    }
+
+    /** Returns a watcher's next events from the cache, up to the one that reaches a size. */
+    EventSlice readCached(EtcdWatcher watcher, int maxBytes) {
+        List<Event> events = new ArrayList<>();
+        long sizeBytes = 0;
+        for (var entry : cache.subMap(watcher.next(), watcher.until()).entrySet()) {
+            CachedEvent cached = entry.getValue();
+            if (watcher.range().contains(cached.key()) && watcher.passesFilters(cached.event())) {
+                if (sizeBytes >= maxBytes) {
+                    return new EventSlice(events, entry.getKey());
+                }
+                events.add(watcher.adapt(cached.event()));
+                sizeBytes += EventSlice.memoryOf(events.getLast());
+            }
+        }
+        return new EventSlice(events, watcher.until());
+    }
+}

@@ -1,0 +1,139 @@
+package io.flaredb.etcd.watch;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.watch.WatchAdmission;
+import io.flaredb.server.watch.WatchRejectedException;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.SequencedSet;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Admits the watchers of one stream, and assigns their IDs as etcd does. */
+final class WatcherRegistry {
+    private static final ByteString LOWEST_KEY = ByteString.copyFrom(new byte[1]);
+    private static final int MAX_COMPACTED_IDS = 256;
+
+    /** A watcher counts once more against {@code --max-watches} for each such part of its keys. */
+    private static final int KEY_BYTES_PER_SLOT = 8 * 1024;
+
+    /** Reports an invalid request with etcd's {@code cancel_reason}. */
+    static final class InvalidWatchException extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        InvalidWatchException(String reason) {
+            super(reason, null, false, false);
+        }
+    }
+
+    private final WatchAdmission admission;
+    private final CallerIdentity caller;
+    private final Map<Long, EtcdWatcher> byId = new HashMap<>();
+
+    /** In etcd, a compacted watcher keeps its ID until the client cancels it. */
+    private final SequencedSet<Long> compactedIds = new LinkedHashSet<>();
+
+    private long nextId;
+
+    WatcherRegistry(WatchAdmission admission, CallerIdentity caller) {
+        this.admission = admission;
+        this.caller = caller;
+    }
+
+    /**
+     * Registers a watcher.
+     *
+     * @throws WatchRejectedException if a permission or a limit does not allow it
+     * @throws InvalidWatchException if the range is empty or the ID is in use
+     */
+    EtcdWatcher create(
+            WatchCreateRequest request, KeySpaceState state, Consumer<EtcdWatcher> onPending) {
+        KeyRange range =
+                KeySpaceLayout.rangeOf(
+                        request.getKey().isEmpty() ? LOWEST_KEY : request.getKey(),
+                        request.getRangeEnd());
+        authorize(range);
+        if (range.isEmpty()) {
+            throw new InvalidWatchException("mvcc: watcher range is empty");
+        }
+        if (request.getWatchId() != 0 && isInUse(request.getWatchId())) {
+            throw new InvalidWatchException("mvcc: duplicate watch ID provided on the WatchStream");
+        }
+        acquire(slotsOf(range));
+        long id = request.getWatchId() != 0 ? request.getWatchId() : assignId();
+        EtcdWatcher watcher = new EtcdWatcher(id, range, request, state, onPending);
+        byId.put(id, watcher);
+        return watcher;
+    }
+
+    /** Throws a {@link WatchRejectedException} unless the caller may currently read a range. */
+    void authorize(KeyRange range) {
+        admission.authorize("Watch", caller, range);
+    }
+
+    private long assignId() {
+        while (isInUse(nextId)) {
+            nextId++;
+        }
+        return nextId++;
+    }
+
+    private boolean isInUse(long id) {
+        return byId.containsKey(id) || compactedIds.contains(id);
+    }
+
+    private static int slotsOf(KeyRange range) {
+        return 1
+                + (range.startInclusive().size() + range.endExclusive().size())
+                        / KEY_BYTES_PER_SLOT;
+    }
+
+    private void acquire(int slots) {
+        for (int i = 0; i < slots; i++) {
+            try {
+                admission.acquire(caller);
+            } catch (WatchRejectedException e) {
+                release(i);
+                throw e;
+            }
+        }
+    }
+
+    private void release(int slots) {
+        for (int i = 0; i < slots; i++) {
+            admission.release(caller);
+        }
+    }
+
+    @Nullable EtcdWatcher find(long id) {
+        return byId.get(id);
+    }
+
+    Collection<EtcdWatcher> all() {
+        return byId.values();
+    }
+
+    void remove(EtcdWatcher watcher) {
+        byId.remove(watcher.id());
+        release(slotsOf(watcher.range()));
+    }
+
+    void keepCompactedId(long id) {
+        compactedIds.add(id);
+        if (compactedIds.size() > MAX_COMPACTED_IDS) {
+            compactedIds.removeFirst();
+        }
+    }
+
+    /** Returns whether the ID was that of a compacted watcher. */
+    boolean freeCompactedId(long id) {
+        return compactedIds.remove(id);
+    }
+}

@@ -1,0 +1,435 @@
+package io.flaredb.etcd.watch;
+
+import static com.google.protobuf.ByteString.copyFromUtf8;
+import static io.flaredb.etcd.EtcdRequests.delete;
+import static io.flaredb.etcd.EtcdRequests.put;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.Event;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
+import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.WatchCancelRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest.FilterType;
+import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchProgressRequest;
+import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.proto.WatchResponse;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.StoreServer;
+import io.flaredb.server.watch.UnsentEventBudget;
+import io.flaredb.server.watch.WatchAdmission;
+import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.server.watch.WatchResources;
+import io.grpc.ManagedChannel;
+import io.grpc.Status;
+import io.grpc.stub.BlockingClientCall;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The tests share a key space, in which each uses its own prefix. */
+class EtcdWatchTest {
+    private static final EtcdWatchLimits TINY =
+            new EtcdWatchLimits(100, 1_000, 1 << 20, Duration.ofHours(1));
+
+    @TempDir static Path directory;
+    private static TestKeySpace keySpace;
+
+    private final String prefix = UUID.randomUUID() + "/";
+    private final UnsentEventBudget budget = new UnsentEventBudget(10_000);
+    private final List<EtcdWatchDispatcher> dispatchers = new ArrayList<>();
+
+    @BeforeAll
+    static void start() {
+        keySpace = new TestKeySpace(directory);
+    }
+
+    @AfterAll
+    static void stop() {
+        keySpace.close();
+    }
+
+    @AfterEach
+    void releasesAllMemory() {
+        dispatchers.forEach(EtcdWatchDispatcher::close);
+        assertThat(budget.usedBytes()).isZero();
+    }
+
+    @Test
+    void deliversPastAndLiveEventsAfterAHalfClose() throws Exception {
+        long first = write("a", "1");
+        write("a", "2");
+        var call = WatchGrpc.newBlockingV2Stub(keySpace.channel()).watch();
+        call.write(create(all().setStartRevision(first).setPrevKv(true)));
+        call.halfClose();
+
+        assertThat(read(call).getCreated()).isTrue();
+        assertThat(describe(read(call))).containsExactly("a=1", "a=2 was 1");
+        keySpace.kv().deleteRange(delete(prefix + "a", "").build());
+        assertThat(describe(read(call))).containsExactly("-a was 2");
+        call.cancel("done", null);
+    }
+
+    @Test
+    void endsStreamsWhenTheServerStops() throws Exception {
+        EtcdServer second =
+                EtcdServer.start(
+                        keySpace.cluster().store(),
+                        EtcdServer.DEFAULT_NAME,
+                        new HostAndPort("127.0.0.1", 0));
+        ManagedChannel channel = TestKeySpace.connect(second.address());
+        var watch = WatchGrpc.newBlockingV2Stub(channel).watch();
+        watch.write(create(all()));
+        read(watch);
+        var keepAlive = LeaseGrpc.newBlockingV2Stub(channel).leaseKeepAlive();
+        keepAlive.write(LeaseKeepAliveRequest.getDefaultInstance());
+        read(keepAlive);
+
+        second.close();
+
+        assertThatThrownBy(() -> read(watch)).hasMessage("UNAVAILABLE: etcdserver: server stopped");
+        assertThatThrownBy(() -> read(keepAlive))
+                .hasMessage("UNAVAILABLE: etcdserver: server stopped");
+        channel.shutdownNow();
+    }
+
+    @Test
+    void appliesFiltersAndStartsInTheFuture() {
+        long now = write("a", "0");
+        Client client = new Client(dispatcher(TINY));
+        client.watch(all().addFilters(FilterType.NOPUT));
+        client.watch(all().addFilters(FilterType.NODELETE).setStartRevision(now + 2));
+        write("a", "1");
+        write("a", "2");
+        keySpace.kv().deleteRange(delete(prefix + "a", "").build());
+
+        var responses = client.untilProgress();
+
+        assertThat(eventsOf(responses, 0)).containsExactly("-a");
+        assertThat(eventsOf(responses, 1)).containsExactly("a=2");
+    }
+
+    @Test
+    void deliversWholeRevisionsInOrderToClientsThatPause() {
+        long seed = Long.getLong("seed", System.nanoTime());
+        System.out.println("seed " + seed);
+        Random random = new Random(seed);
+        long start = write("start", "") + 1;
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY);
+        List<Client> clients =
+                List.of(new Client(dispatcher), new Client(dispatcher), new Client(dispatcher));
+        Map<String, String> values = new TreeMap<>();
+        List<String> expected = new ArrayList<>();
+        for (int step = 0; step < 150; step++) {
+            if (step % 50 == 0) {
+                var request = all().setStartRevision(start).setPrevKv(step > 0);
+                clients.forEach(client -> client.stream.onRequest(create(request)));
+            }
+            clients.get(random.nextInt(clients.size())).setReady(random.nextBoolean());
+            var txn = TxnRequest.newBuilder();
+            for (int i = 0; i < 12; i += 1 + random.nextInt(8)) {
+                String value = step + "v".repeat(random.nextInt(600));
+                String previous = values.put("k" + i, value);
+                expected.add("k" + i + "=" + value + (previous == null ? "" : " was " + previous));
+                txn.addSuccess(RequestOp.newBuilder().setRequestPut(put(prefix + "k" + i, value)));
+            }
+            keySpace.kv().txn(txn.build());
+        }
+        clients.forEach(client -> client.setReady(true));
+
+        for (Client client : clients) {
+            var responses = client.untilProgress();
+            assertThat(responses.getLast().getHeader().getRevision()).isEqualTo(start + 149);
+            assertThat(eventsOf(responses, 0))
+                    .isEqualTo(
+                            expected.stream().map(each -> each.replaceAll(" was .*", "")).toList());
+            assertThat(eventsOf(responses, 1)).isEqualTo(expected);
+            assertThat(eventsOf(responses, 2)).isEqualTo(expected);
+            assertThat(
+                            responses.stream()
+                                    .flatMap(response ->
+                                            response.getEventsList().stream()
+                                                    .map(event ->
+                                                            response.getWatchId()
+                                                                    + "@"
+                                                                    + event.getKv()
+                                                                            .getModRevision())
+                                                    .distinct()))
+                    .doesNotHaveDuplicates();
+        }
+    }
+
+    @Test
+    void fragmentsALargeRevisionOrCancelsTheWatcherThatCannotHoldIt() {
+        for (int i = 0; i < 7; i++) {
+            write("k" + i, "v".repeat(600_000));
+        }
+        Client client = new Client(dispatcher(TINY));
+        client.watch(all().setPrevKv(true).setFragment(true));
+        client.watch(all().setPrevKv(true));
+        client.watch(all());
+        keySpace.kv().deleteRange(delete(prefix, prefix + "~").build());
+
+        var responses = client.untilProgress();
+
+        assertThat(
+                        responses.stream()
+                                .map(each ->
+                                        each.getWatchId()
+                                                + ":"
+                                                + each.getEventsCount()
+                                                + (each.getFragment() ? "+" : "")))
+                .containsSequence("0:3+", "0:3+", "0:1")
+                .contains("2:7");
+        assertThat(responses)
+                .filteredOn(each -> each.getWatchId() == 1)
+                .singleElement()
+                .satisfies(each ->
+                        assertThat(each.getCancelReason()).contains("exceed 1048576 bytes"));
+    }
+
+    @Test
+    void startsAtTheCompactRevisionButNotBelowIt() {
+        write("a", "1");
+        long compacted = write("a", "2");
+        write("a", "3");
+        compact(compacted, false);
+        Client client = new Client(dispatcher(TINY));
+
+        client.watch(all().setStartRevision(compacted - 1));
+        assertThat(client.next().getCompactRevision()).isEqualTo(compacted);
+        client.watch(all().setStartRevision(compacted).setPrevKv(true));
+        assertThat(eventsOf(client.untilProgress(), 1)).containsExactly("a=2", "a=3 was 2");
+    }
+
+    @Test
+    void cancelsASlowWatcherThatACompactionOvertakes() {
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY);
+        Client slow = new Client(dispatcher);
+        Client fast = new Client(dispatcher);
+        slow.watch(all());
+        fast.watch(all());
+        slow.setReady(false);
+        write("a", "v".repeat(20_000));
+        slow.next();
+        write("a", "v".repeat(2_000));
+        long last = write("a", "");
+        budget.add(-20_000); // lets the other client proceed
+        assertThat(eventsOf(fast.untilProgress(), 0)).hasSize(3);
+        budget.add(20_000);
+        compact(last, true);
+
+        slow.setReady(true);
+
+        assertThat(slow.next().getCompactRevision()).isEqualTo(last);
+    }
+
+    @Test
+    void resetsAStalledStreamWhoseMemoryOthersNeed() {
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY, Duration.ofMillis(50), 10);
+        Client stalled = new Client(dispatcher);
+        stalled.watch(all());
+        stalled.setReady(false);
+        long revision = write("a", "v".repeat(20_000));
+
+        assertThat(stalled.ended.orTimeout(30, TimeUnit.SECONDS).join())
+                .isEqualTo(Status.CANCELLED);
+        Client other = new Client(dispatcher);
+        other.watch(all().setStartRevision(revision));
+        assertThat(other.next().getEventsCount()).isOne();
+    }
+
+    @Test
+    void notifiesOnlyTheIdleWatchersThatAskForIt() {
+        Client client =
+                new Client(dispatcher(new EtcdWatchLimits(100, 100, 100, Duration.ofMillis(10))));
+        client.watch(all());
+        client.watch(all().setProgressNotify(true));
+        long revision = keySpace.kv().put(put("other", "").build()).getHeader().getRevision();
+
+        WatchResponse response;
+        do {
+            response = client.next();
+            assertThat(response.getWatchId()).isOne();
+        } while (response.getHeader().getRevision() != revision);
+    }
+
+    @Test
+    void rejectsWatchersBeyondTheStoresLimit() {
+        Client client = new Client(dispatcher(TINY, Duration.ofHours(1), 2));
+        client.watch(all());
+        client.stream.onRequest(create(all().setKey(copyFromUtf8(prefix + "k".repeat(9_000)))));
+        assertThat(client.next().getCancelReason()).contains("too many watches");
+
+        client.stream.onRequest(
+                WatchRequest.newBuilder()
+                        .setCancelRequest(WatchCancelRequest.getDefaultInstance())
+                        .build());
+        assertThat(client.next().getCanceled()).isTrue();
+        client.watch(all());
+        client.watch(all());
+    }
+
+    private EtcdWatchDispatcher dispatcher(EtcdWatchLimits limits) {
+        return dispatcher(limits, Duration.ofHours(1), 100);
+    }
+
+    private EtcdWatchDispatcher dispatcher(
+            EtcdWatchLimits limits, Duration stallTimeout, int maxWatches) {
+        StoreServer store = keySpace.cluster().store();
+        var shared =
+                new WatchLimits(
+                        1,
+                        Duration.ofHours(1),
+                        maxWatches,
+                        10_000,
+                        Duration.ofHours(1),
+                        stallTimeout);
+        dispatchers.add(
+                new EtcdWatchDispatcher(
+                        new KeySpaceClient(
+                                store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME)),
+                        new WatchResources(
+                                new WatchAdmission(
+                                        store.options().environment().accessControl(), shared),
+                                shared,
+                                budget,
+                                store.node().watches().resources().metrics()),
+                        limits));
+        return dispatchers.getLast();
+    }
+
+    private long write(String key, String value) {
+        return keySpace.kv().put(put(prefix + key, value).build()).getHeader().getRevision();
+    }
+
+    private static void compact(long revision, boolean physical) {
+        keySpace.kv()
+                .compact(
+                        CompactionRequest.newBuilder()
+                                .setRevision(revision)
+                                .setPhysical(physical)
+                                .build());
+    }
+
+    private WatchCreateRequest.Builder all() {
+        return WatchCreateRequest.newBuilder()
+                .setKey(copyFromUtf8(prefix))
+                .setRangeEnd(copyFromUtf8(prefix + "~"));
+    }
+
+    private static WatchRequest create(WatchCreateRequest.Builder request) {
+        return WatchRequest.newBuilder().setCreateRequest(request).build();
+    }
+
+    private static <R> R read(BlockingClientCall<?, R> call) throws Exception {
+        return call.read(30, TimeUnit.SECONDS);
+    }
+
+    private List<String> eventsOf(List<WatchResponse> responses, long id) {
+        return responses.stream()
+                .filter(each -> each.getWatchId() == id)
+                .flatMap(each -> describe(each).stream())
+                .toList();
+    }
+
+    private List<String> describe(WatchResponse response) {
+        return response.getEventsList().stream().map(this::describe).toList();
+    }
+
+    private String describe(Event event) {
+        String key = event.getKv().getKey().toStringUtf8().substring(prefix.length());
+        return (event.getType() == Event.EventType.DELETE
+                        ? "-" + key
+                        : key + "=" + event.getKv().getValue().toStringUtf8())
+                + (event.hasPrevKv() ? " was " + event.getPrevKv().getValue().toStringUtf8() : "");
+    }
+
+    /** A transport whose flow control the test sets. */
+    private static final class Client implements EtcdWatchSink {
+        final BlockingQueue<WatchResponse> responses = new LinkedBlockingQueue<>();
+        final CompletableFuture<Status> ended = new CompletableFuture<>();
+        final EtcdWatchStream stream;
+        private volatile boolean ready = true;
+
+        Client(EtcdWatchDispatcher dispatcher) {
+            stream = dispatcher.open(CallerIdentity.NODE, this);
+        }
+
+        void setReady(boolean value) {
+            ready = value;
+            stream.onReady();
+        }
+
+        void watch(WatchCreateRequest.Builder request) {
+            stream.onRequest(create(request));
+            assertThat(next())
+                    .matches(response -> response.getCreated() && !response.getCanceled());
+        }
+
+        WatchResponse next() {
+            await().pollDelay(Duration.ZERO)
+                    .pollInterval(Duration.ofMillis(2))
+                    .atMost(Duration.ofSeconds(30))
+                    .until(() -> !responses.isEmpty());
+            return responses.remove();
+        }
+
+        /** Requests the progress, and returns the responses up to and including it. */
+        List<WatchResponse> untilProgress() {
+            stream.onRequest(
+                    WatchRequest.newBuilder()
+                            .setProgressRequest(WatchProgressRequest.getDefaultInstance())
+                            .build());
+            List<WatchResponse> received = new ArrayList<>();
+            do {
+                received.add(responses.isEmpty() ? next() : responses.remove());
+            } while (received.getLast().getWatchId() != -1);
+            return received;
+        }
+
+        @Override
+        public boolean isReady() {
+            return ready;
+        }
+
+        @Override
+        public void send(WatchResponse response) {
+            responses.add(response);
+        }
+
+        @Override
+        public void fail(Status status) {
+            ended.complete(status);
+        }
+
+        @Override
+        public void reset() {
+            ended.complete(Status.CANCELLED);
+        }
+    }
+}
