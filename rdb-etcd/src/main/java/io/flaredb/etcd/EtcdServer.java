@@ -1,6 +1,9 @@
 package io.flaredb.etcd;
 
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.lock.EtcdElectionService;
+import io.flaredb.etcd.lock.EtcdLockService;
+import io.flaredb.etcd.lock.RecipeRunner;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdAuthService;
@@ -41,6 +44,7 @@ public final class EtcdServer implements AutoCloseable {
     private final Namespace namespace;
     private final StreamTerminator terminator;
     private final EtcdWatchDispatcher watches;
+    private final RecipeRunner recipes;
     private final RpcServer server;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
 
@@ -55,19 +59,24 @@ public final class EtcdServer implements AutoCloseable {
         watches =
                 new EtcdWatchDispatcher(
                         keySpace, node.watches().resources(), EtcdWatchLimits.DEFAULT);
+        EtcdKvService kv = new EtcdKvService(keySpace, binder);
+        EtcdLeaseService leases = new EtcdLeaseService(keySpace, binder);
+        recipes = new RecipeRunner(kv, leases, watches);
         server =
                 RpcServer.start(
                         address,
                         store.options().environment(),
                         List.of(
-                                new EtcdKvService(keySpace, binder),
+                                kv,
                                 members,
                                 new EtcdMaintenanceService(keySpace, binder),
                                 new EtcdAuthService(
                                         store.options().environment().accessControl(),
                                         keySpace,
                                         binder),
-                                terminator.guard(new EtcdLeaseService(keySpace, binder)),
+                                terminator.guard(leases),
+                                new EtcdLockService(recipes),
+                                terminator.guard(new EtcdElectionService(recipes)),
                                 terminator.guard(new EtcdWatchService(watches))),
                         STOP_GRACE,
                         loops);
@@ -129,6 +138,7 @@ public final class EtcdServer implements AutoCloseable {
     public void close() {
         isolated.complete(false);
         server.stopAccepting();
+        recipes.close();
         terminator.close();
         watches.close();
         server.close();

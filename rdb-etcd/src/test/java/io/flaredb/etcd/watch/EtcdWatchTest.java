@@ -31,8 +31,10 @@ import io.flaredb.server.watch.WatchAdmission;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchResources;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.stub.BlockingClientCall;
+import io.grpc.stub.MetadataUtils;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -45,9 +47,11 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -115,6 +119,31 @@ class EtcdWatchTest {
         assertThatThrownBy(() -> read(keepAlive))
                 .hasMessage("UNAVAILABLE: etcdserver: server stopped");
         channel.shutdownNow();
+    }
+
+    @Test
+    @Tag("full")
+    void endsOnlyTheStreamsThatRequireALeaderDuringAnOutage(@TempDir Path other) throws Exception {
+        try (TestKeySpace failing = new TestKeySpace(other)) {
+            Metadata headers = new Metadata();
+            headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
+            var stub = WatchGrpc.newBlockingV2Stub(failing.channel());
+            var patient = stub.watch();
+            var requiring =
+                    stub.withInterceptors(MetadataUtils.newAttachHeadersInterceptor(headers))
+                            .watch();
+            for (var call : List.of(patient, requiring)) {
+                call.write(create(all()));
+                read(call);
+            }
+
+            failing.cluster().store().node().close();
+
+            assertThatThrownBy(() -> read(requiring))
+                    .hasMessage("UNAVAILABLE: etcdserver: no leader");
+            assertThatThrownBy(() -> patient.read(1, TimeUnit.MILLISECONDS))
+                    .isInstanceOf(TimeoutException.class);
+        }
     }
 
     @Test
@@ -234,13 +263,11 @@ class EtcdWatchTest {
         slow.watch(all());
         fast.watch(all());
         slow.setReady(false);
-        write("a", "v".repeat(20_000));
+        write("a", "v".repeat(6_000)); // makes memory short, which ends the stream's burst
         slow.next();
         write("a", "v".repeat(2_000));
         long last = write("a", "");
-        budget.add(-20_000); // lets the other client proceed
         assertThat(eventsOf(fast.untilProgress(), 0)).hasSize(3);
-        budget.add(20_000);
         compact(last, true);
 
         slow.setReady(true);

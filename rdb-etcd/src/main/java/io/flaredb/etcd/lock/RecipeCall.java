@@ -1,0 +1,149 @@
+package io.flaredb.etcd.lock;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.proto.DeleteRangeRequest;
+import io.flaredb.etcd.proto.DeleteRangeResponse;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.service.EtcdKvService;
+import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.StreamTerminator;
+import io.flaredb.etcd.watch.EtcdWatchDispatcher;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.Status;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The blocking operations of one Lock or Election call, with the caller's permissions. They throw
+ * {@link EtcdException}. Only {@link #wake} and {@link #abort} are thread-safe.
+ */
+final class RecipeCall {
+    /** The TTL of a session in etcd's Go client. */
+    private static final long DEFAULT_TTL_SECONDS = 60;
+
+    private static final long RETRY_DELAY_MILLIS = 100;
+
+    private final EtcdKvService kv;
+    private final EtcdLeaseService leases;
+    private final EtcdWatchDispatcher watches;
+    private final RequestContext context;
+    private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
+    private volatile @Nullable Thread waiter;
+
+    RecipeCall(
+            EtcdKvService kv,
+            EtcdLeaseService leases,
+            EtcdWatchDispatcher watches,
+            CallerIdentity caller) {
+        this.kv = kv;
+        this.leases = leases;
+        this.watches = watches;
+        this.context = () -> caller;
+    }
+
+    /** Returns an error that etcd reports with the code UNKNOWN. */
+    static EtcdException error(String message) {
+        return new EtcdException(Status.UNKNOWN.withDescription(message));
+    }
+
+    /** Returns the given lease, or grants one if it is 0. */
+    long leaseOrNew(long lease) {
+        return lease != 0
+                ? lease
+                : join(leases.grant(
+                                LeaseGrantRequest.newBuilder().setTTL(DEFAULT_TTL_SECONDS).build(),
+                                context))
+                        .getID();
+    }
+
+    /** An abort does not end this wait, so a later cleanup cannot overtake the write. */
+    TxnResponse txn(TxnRequest.Builder request) {
+        return join(kv.txn(request.build(), context));
+    }
+
+    DeleteRangeResponse delete(ByteString key) {
+        return join(kv.deleteRange(DeleteRangeRequest.newBuilder().setKey(key).build(), context));
+    }
+
+    RangeResponse range(RangeRequest.Builder request) {
+        var response = kv.range(request.build(), context);
+        await(response);
+        return join(response);
+    }
+
+    /** Like {@link #range}, but outlasts leader changes and overload, as a watch does. */
+    RangeResponse rangeWithRetries(RangeRequest.Builder request) {
+        while (true) {
+            try {
+                return range(request);
+            } catch (EtcdException e) {
+                if (e.getStatus().getCode() != Status.Code.UNAVAILABLE
+                        && !e.getStatus().equals(EtcdError.TOO_MANY_REQUESTS.status())) {
+                    throw e;
+                }
+            }
+            await(
+                    new CompletableFuture<>()
+                            .completeOnTimeout(true, RETRY_DELAY_MILLIS, TimeUnit.MILLISECONDS));
+        }
+    }
+
+    RecipeWatch watch(WatchCreateRequest.Builder request) {
+        return new RecipeWatch(this, sink -> watches.open(context.caller(), sink), request.build());
+    }
+
+    private void await(CompletableFuture<?> future) {
+        var _ = future.whenComplete((_, _) -> wake());
+        awaitUntil(future::isDone);
+    }
+
+    /** Waits for a condition, which it checks after each {@link #wake}. Throws after an abort. */
+    void awaitUntil(BooleanSupplier condition) {
+        waiter = Thread.currentThread();
+        while (true) {
+            Status status = abortStatus.get();
+            if (status != null) {
+                throw new EtcdException(status);
+            }
+            if (condition.getAsBoolean()) {
+                return;
+            }
+            LockSupport.park(this);
+        }
+    }
+
+    void wake() {
+        LockSupport.unpark(waiter);
+    }
+
+    /** Ends the current wait and all later ones. An interrupt could close a file of the store. */
+    void abort(Status status) {
+        abortStatus.compareAndSet(null, status);
+        wake();
+    }
+
+    boolean isServerStopping() {
+        return StreamTerminator.STOPPED.equals(abortStatus.get());
+    }
+
+    private static <T> T join(CompletableFuture<T> future) {
+        try {
+            return future.join();
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof EtcdException expected ? expected : e;
+        }
+    }
+}

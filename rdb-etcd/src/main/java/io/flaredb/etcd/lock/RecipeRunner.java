@@ -1,0 +1,162 @@
+package io.flaredb.etcd.lock;
+
+import com.google.protobuf.MessageLite;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.service.CallBinder;
+import io.flaredb.etcd.service.EtcdKvService;
+import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.StreamTerminator;
+import io.flaredb.etcd.watch.EtcdWatchDispatcher;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.grpc.ServerCallHandler;
+import io.grpc.Status;
+import io.grpc.stub.ServerCallStreamObserver;
+import io.grpc.stub.ServerCalls;
+import io.grpc.stub.StreamObserver;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.function.BiFunction;
+import java.util.function.Consumer;
+
+/** Runs the calls of the Lock and Election services within a memory limit. Thread-safe. */
+public final class RecipeRunner implements AutoCloseable {
+    /** Covers the stack and the objects of a waiting call. */
+    private static final int CALL_OVERHEAD_BYTES = 4 * 1024;
+
+    /** A call holds its name in the request, in its key and in both ends of a range. */
+    private static final int REQUEST_COPIES = 4;
+
+    private final EtcdKvService kv;
+    private final EtcdLeaseService leases;
+    private final EtcdWatchDispatcher watches;
+    private final Semaphore waitingBytes;
+
+    /** Separate, so that waiters cannot keep a holder from releasing its lock. */
+    private final Semaphore otherBytes;
+
+    private final Set<RecipeCall> calls = ConcurrentHashMap.newKeySet();
+    private volatile boolean closed;
+
+    public RecipeRunner(EtcdKvService kv, EtcdLeaseService leases, EtcdWatchDispatcher watches) {
+        this(kv, leases, watches, Math.toIntExact(HeapBudget.LEASE_WAITS.bytes()));
+    }
+
+    RecipeRunner(
+            EtcdKvService kv, EtcdLeaseService leases, EtcdWatchDispatcher watches, int maxBytes) {
+        this.kv = kv;
+        this.leases = leases;
+        this.watches = watches;
+        this.waitingBytes = new Semaphore(maxBytes);
+        this.otherBytes = new Semaphore(maxBytes);
+    }
+
+    /** Binds a method that does not wait for other clients. */
+    <Q extends MessageLite, R> ServerCallHandler<Q, R> brief(BiFunction<Q, RecipeCall, R> method) {
+        return unary(otherBytes, method);
+    }
+
+    /** Binds a method that may wait indefinitely. */
+    <Q extends MessageLite, R> ServerCallHandler<Q, R> waiting(
+            BiFunction<Q, RecipeCall, R> method) {
+        return unary(waitingBytes, method);
+    }
+
+    private <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(
+            Semaphore memory, BiFunction<Q, RecipeCall, R> method) {
+        return ServerCalls.asyncUnaryCall((request, observer) ->
+                start(
+                        memory,
+                        request,
+                        observer,
+                        call -> observer.onNext(method.apply(request, call))));
+    }
+
+    /** A server-streaming method. Its consumer blocks while the client does not read. */
+    @FunctionalInterface
+    interface StreamingRecipe<Q, R> {
+        void run(Q request, RecipeCall call, Consumer<R> responses);
+    }
+
+    <Q extends MessageLite, R> ServerCallHandler<Q, R> streaming(StreamingRecipe<Q, R> method) {
+        return ServerCalls.asyncServerStreamingCall((request, observer) -> {
+            var stream = (ServerCallStreamObserver<R>) observer;
+            start(
+                    waitingBytes,
+                    request,
+                    stream,
+                    call ->
+                            method.run(
+                                    request,
+                                    call,
+                                    response -> {
+                                        stream.onNext(response);
+                                        call.awaitUntil(stream::isReady);
+                                    }));
+        });
+    }
+
+    private void start(
+            Semaphore memory,
+            MessageLite request,
+            StreamObserver<?> observer,
+            Consumer<RecipeCall> body) {
+        int sizeBytes;
+        try {
+            sizeBytes =
+                    CALL_OVERHEAD_BYTES
+                            + REQUEST_COPIES * CallBinder.checkSize(request).getSerializedSize();
+        } catch (EtcdException e) {
+            observer.onError(e);
+            return;
+        }
+        if (!memory.tryAcquire(sizeBytes)) {
+            observer.onError(EtcdError.TOO_MANY_REQUESTS.exception());
+            return;
+        }
+        RecipeCall call = new RecipeCall(kv, leases, watches, CallerIdentity.current());
+        var transport = (ServerCallStreamObserver<?>) observer;
+        transport.setOnCancelHandler(() -> call.abort(Status.CANCELLED));
+        transport.setOnCloseHandler(() -> call.abort(Status.CANCELLED));
+        transport.setOnReadyHandler(call::wake);
+        calls.add(call);
+        if (closed) {
+            call.abort(StreamTerminator.STOPPED);
+        }
+        Thread.ofVirtual()
+                .name("etcd-recipe")
+                .start(() -> {
+                    try {
+                        body.accept(call);
+                        observer.onCompleted();
+                    } catch (RuntimeException | Error e) {
+                        observer.onError(statusOf(e).asRuntimeException());
+                    } finally {
+                        calls.remove(call);
+                        memory.release(sizeBytes);
+                    }
+                });
+    }
+
+    /** etcd loses the code of every error here. Transient errors keep it, so that clients retry. */
+    private static Status statusOf(Throwable error) {
+        Status status = Status.fromThrowable(error);
+        return switch (status.getCode()) {
+            case UNAVAILABLE, RESOURCE_EXHAUSTED, CANCELLED -> status;
+            default ->
+                    Status.UNKNOWN.withDescription(
+                            status.getDescription() == null
+                                    ? error.toString()
+                                    : status.getDescription());
+        };
+    }
+
+    /** Ends the waiting calls. Their keys remain, so a retry on another node keeps its place. */
+    @Override
+    public void close() {
+        closed = true;
+        calls.forEach(call -> call.abort(StreamTerminator.STOPPED));
+    }
+}
