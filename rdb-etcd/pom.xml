@@ -21,6 +21,10 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-client</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-node</artifactId>
       <scope>test</scope>
     </dependency>

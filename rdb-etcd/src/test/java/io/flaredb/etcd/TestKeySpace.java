@@ -1,5 +1,7 @@
 package io.flaredb.etcd;
 
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.net.HostAndPort;
@@ -14,6 +16,7 @@ import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.LoggerFactory;
@@ -51,6 +54,13 @@ public final class TestKeySpace implements AutoCloseable {
 
     public DevServer cluster() {
         return cluster;
+    }
+
+    /** Returns a new native client of the cluster. */
+    public FlareDb connectNative() {
+        return FlareDb.connect(
+                cluster.pdAddress().toString(),
+                FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(30)));
     }
 
     public HostAndPort address() {

@@ -67,6 +67,14 @@ public record Namespace(String type, String name, Bytes prefix) {
         return found;
     }
 
+    /**
+     * Returns a key of the same region that is short even if the key is a long one of a namespace.
+     */
+    public static Bytes routingKey(Bytes key) {
+        Namespace found = containing(key);
+        return found == null ? key : found.prefix;
+    }
+
     /** Returns whether a region boundary at this key would divide a namespace. */
     public static boolean isDividedAt(Bytes key) {
         Namespace found = containing(key);

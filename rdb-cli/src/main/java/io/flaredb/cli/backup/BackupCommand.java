@@ -16,6 +16,8 @@ import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -44,6 +46,7 @@ public final class BackupCommand extends CommandGroup {
             long rawKeys,
             long casKeys,
             long omittedLeasedKeys,
+            List<BackupInfo.ExtensionKeySpace> extensions,
             long dataBytes,
             long storedBytes,
             int users,
@@ -58,6 +61,7 @@ public final class BackupCommand extends CommandGroup {
                     info.rawKeys(),
                     info.casKeys(),
                     info.omittedLeasedKeys(),
+                    info.extensions(),
                     info.dataBytes(),
                     info.storedBytes(),
                     info.users(),
@@ -77,7 +81,7 @@ public final class BackupCommand extends CommandGroup {
             name = "create",
             description = "Write a consistent backup while the cluster serves.",
             footer =
-                    "%nThe backup has both key spaces with versions and TTLs, and the users, roles and token hashes. It omits leases and their keys. The timeout applies to each request; its default is 30s.")
+                    "%nThe backup has the raw and CAS keys with versions and TTLs, all etcd key spaces, and the users, roles and token hashes. It omits the leases of CAS keys, and the keys that are attached to them. The timeout applies to each request; its default is 30s.")
     static final class Create extends BulkCommand {
         @Parameters(
                 paramLabel = "DIR",
@@ -231,6 +235,11 @@ public final class BackupCommand extends CommandGroup {
             output.line(
                     "keys       %d raw, %d CAS, %d omitted with their leases"
                             .formatted(info.rawKeys(), info.casKeys(), info.omittedLeasedKeys()));
+            for (BackupInfo.ExtensionKeySpace each : info.extensions()) {
+                output.line(
+                        "%-10s %s, %s"
+                                .formatted(each.type(), each.name(), Table.size(each.dataBytes())));
+            }
             output.line("data       " + Table.size(info.dataBytes()));
             output.line("files      " + Table.size(info.storedBytes()));
             output.line("users      " + info.users());
@@ -239,8 +248,17 @@ public final class BackupCommand extends CommandGroup {
     }
 
     private static String summary(BackupInfo info) {
-        return "backup %s: %d raw and %d CAS keys, %s"
-                .formatted(info.id(), info.rawKeys(), info.casKeys(), Table.size(info.dataBytes()));
+        String extensions =
+                info.extensions().stream()
+                        .map(each -> "%s key space \"%s\", ".formatted(each.type(), each.name()))
+                        .collect(Collectors.joining());
+        return "backup %s: %d raw and %d CAS keys, %s%s"
+                .formatted(
+                        info.id(),
+                        info.rawKeys(),
+                        info.casKeys(),
+                        extensions,
+                        Table.size(info.dataBytes()));
     }
 
     private static void reportOmittedKeys(BackupInfo info, Output output) {

@@ -2,6 +2,7 @@ package io.flaredb.client.backup;
 
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -15,7 +16,8 @@ import java.util.Optional;
  * @param base the directory in which an incremental backup expects its base
  * @param omittedLeasedKeys the number of keys that were omitted because they were attached to
  *     leases
- * @param dataBytes the size of all keys and values
+ * @param extensions the key spaces of extensions, such as etcd key spaces
+ * @param dataBytes the size of all keys and values, including those of extensions
  * @param storedBytes the size of the data files, excluding those of the base
  * @param users the number of users, excluding root
  */
@@ -28,7 +30,20 @@ public record BackupInfo(
         long rawKeys,
         long casKeys,
         long omittedLeasedKeys,
+        List<ExtensionKeySpace> extensions,
         long dataBytes,
         long storedBytes,
         int users,
-        int roles) {}
+        int roles) {
+    public BackupInfo {
+        extensions = List.copyOf(extensions);
+    }
+
+    /**
+     * A key space of an extension.
+     *
+     * @param type the extension, such as {@code etcd}
+     * @param dataBytes its stored size, which includes its history and indexes
+     */
+    public record ExtensionKeySpace(String type, String name, long dataBytes) {}
+}

@@ -88,7 +88,11 @@ final class EtcdLeases {
             if (lease == null || !lease.deadline().hasPassed(nowMillis)) {
                 continue;
             }
-            LeaseRecord extended = MvccReader.hasEnded(lease) ? lease : lease.extendedAfter(outage);
+            if (lease.deadline().equals(MvccReader.NOT_STARTED)) {
+ restart(id, lease.ttlMillis(), lease.owner());
+ continue;
+}
+LeaseRecord extended = MvccReader.hasEnded(lease) ? lease : lease.extendedAfter(outage);
             if (!extended.deadline().hasPassed(nowMillis)) {
                 update.writer().putLease(id, extended);
             } else if (!tryEnd(id, lease)) {

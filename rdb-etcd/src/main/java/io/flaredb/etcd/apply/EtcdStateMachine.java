@@ -1,5 +1,10 @@
 package io.flaredb.etcd.apply;
 
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.storage.DataCorruptionException;
+
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.EtcdException;
@@ -35,7 +40,25 @@ public final class EtcdStateMachine implements StateMachineExtension {
         return new Executor(batch, limits);
     }
 
-    private static final class Executor implements BatchExecutor {
+    /** Leases start again, and the sweep deletes the history that the new version base compacts. */
+@Override
+public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
+ KeySpaceLayout layout = new KeySpaceLayout(namespace);
+ try {
+  if (layout.isState(key)) {
+   return Bytes.wrap(MvccReader.parseState(value.unsafeArray()).toBuilder().setSweepDeadlineMs(1).build().toByteArray());
+  }
+  if (layout.isLease(key)) {
+   LeaseRecord lease = LeaseRecord.decode(value);
+   return MvccReader.hasEnded(lease) ? value : lease.withDeadline(MvccReader.NOT_STARTED).encode();
+  }
+  return value;
+ } catch (DataCorruptionException e) { // this must not stop the store
+  throw new IllegalArgumentException("the backup has an invalid record of the " + namespace, e);
+ }
+}
+
+private static final class Executor implements BatchExecutor {
         private final StorageBatch batch;
         private final ApplyLimits limits;
         private long responseBytes;

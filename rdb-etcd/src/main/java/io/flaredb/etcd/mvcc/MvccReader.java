@@ -1,5 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
+import io.flaredb.storage.cas.KeyExpiry;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
@@ -23,7 +25,13 @@ import org.jspecify.annotations.Nullable;
  * must therefore show one point in time, or a concurrent sweep would look like corruption.
  */
 public final class MvccReader {
-    private static final KeySpaceState INITIAL =
+    /**
+ * The deadline of a restored or imported lease. It is due at once, and its expiry then starts
+ * the TTL. That happens only when the key space serves, however long the load takes.
+ */
+public static final KeyExpiry.Deadline NOT_STARTED = new KeyExpiry.Deadline(1);
+
+private static final KeySpaceState INITIAL =
             KeySpaceState.newBuilder().setRevision(1).setCompactRevision(-1).build();
 
     /**

@@ -119,7 +119,7 @@ final class KeySpaceReads {
                     LeaseRecord lease = reader.liveLease(request.getID());
                     if (lease != null) {
                         long remaining =
-                                lease.deadline().remainingMillis(region.clock().nowMillis());
+                                lease.deadline().equals(MvccReader.NOT_STARTED) ? lease.ttlMillis() : lease.deadline().remainingMillis(region.clock().nowMillis());
                         response.setTTL(
                                         TimeUnit.MILLISECONDS.toSeconds(
                                                 Math.min(remaining, lease.ttlMillis() - 1)))

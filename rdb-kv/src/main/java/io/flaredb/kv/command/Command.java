@@ -29,7 +29,9 @@ public sealed interface Command {
     default boolean addsData() {
         return switch (this) {
             case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
-            case Restore restore -> restore.step() instanceof RestoreStep.Load;
+            case Restore restore ->
+                    restore.step() instanceof RestoreStep.Load
+                            || restore.step() instanceof RestoreStep.LoadExtensions;
             case Extension extension -> extension.kind() == Extension.Kind.WRITE;
             case LeaseCommand lease -> lease instanceof GrantLease;
             case TransactionCommand command ->
@@ -52,6 +54,8 @@ public sealed interface Command {
     default List<Bytes> keys() {
         return switch (this) {
             case SingleKey single -> List.of(single.key());
+            case Restore(_, RestoreStep.LoadExtensions load) ->
+                    load.namespaces().stream().map(Namespace::prefix).toList();
             case Restore restore -> restore.entries().stream().map(RestoreStep.Entry::key).toList();
             case RawPutAll(var entries) -> entries.stream().map(RawEntry::key).toList();
             case CasBatch(var steps) -> steps.stream().map(CasStep::key).toList();
@@ -412,7 +416,9 @@ public sealed interface Command {
 
         @Override
         public boolean needsStamp() {
-            return entries().stream().anyMatch(entry -> entry.ttlMillis() != 0);
+            // The expiry scheduler ignores a region without a time, and extensions have deadlines.
+            return step instanceof RestoreStep.LoadExtensions
+                    || entries().stream().anyMatch(entry -> entry.ttlMillis() != 0);
         }
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.kv.command;
 
+import io.flaredb.storage.RawEntry;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,6 +16,7 @@ import java.util.List;
  * begin    [u8 3][u64 version base]
  * load     [u8 4] n x [u16 key size][key][u64 version][u64 TTL ms][u32 value size][value]
  * open     [u8 5]
+ * load extensions  [u8 6] n x [u32 key size][key][u32 value size][value]
  * </pre>
  */
 final class RestoreCommandCodec {
@@ -25,6 +27,7 @@ final class RestoreCommandCodec {
     private static final byte BEGIN = 3;
     private static final byte LOAD = 4;
     private static final byte OPEN = 5;
+    private static final byte LOAD_EXTENSIONS = 6;
 
     private RestoreCommandCodec() {}
 
@@ -35,6 +38,13 @@ final class RestoreCommandCodec {
                 + switch (command.step()) {
                     case RestoreStep.Close _ -> 2 * Long.BYTES;
                     case RestoreStep.Begin _ -> Long.BYTES;
+                    case RestoreStep.LoadExtensions(var entries) ->
+                            entries.stream()
+                                    .mapToInt(each ->
+                                            2 * Integer.BYTES
+                                                    + each.key().size()
+                                                    + each.value().size())
+                                    .sum();
                     case RestoreStep.Cancel _, RestoreStep.Open _ -> 0;
                     case RestoreStep.Load(var entries) ->
                             entries.stream().mapToInt(RestoreCommandCodec::entrySize).sum();
@@ -56,6 +66,14 @@ final class RestoreCommandCodec {
             case RestoreStep.Cancel _ -> out.put(CANCEL);
             case RestoreStep.Begin(long versionBase) -> out.put(BEGIN).putLong(versionBase);
             case RestoreStep.Open _ -> out.put(OPEN);
+            case RestoreStep.LoadExtensions(var entries) -> {
+                out.put(LOAD_EXTENSIONS);
+                for (RawEntry entry : entries) {
+                    CommandCodec.putValue(out, entry.key());
+                    CommandCodec.putValue(out, entry.value());
+                }
+                yield out;
+            }
             case RestoreStep.Load(var entries) -> {
                 out.put(LOAD);
                 for (RestoreStep.Entry entry : entries) {
@@ -80,6 +98,7 @@ final class RestoreCommandCodec {
                     case CANCEL -> new RestoreStep.Cancel();
                     case BEGIN -> new RestoreStep.Begin(in.getLong());
                     case LOAD -> getLoad(in);
+                    case LOAD_EXTENSIONS -> getLoadExtensions(in);
                     case OPEN -> new RestoreStep.Open();
                     default ->
                             throw CommandCodec.unknownTag("a restore step in the Raft log", step);
@@ -97,5 +116,16 @@ final class RestoreCommandCodec {
                             CommandCodec.getBytes(in, in.getInt())));
         }
         return new RestoreStep.Load(entries);
+    }
+
+    private static RestoreStep getLoadExtensions(ByteBuffer in) {
+        List<RawEntry> entries = new ArrayList<>();
+        while (in.hasRemaining()) {
+            entries.add(
+                    new RawEntry(
+                            CommandCodec.getBytes(in, in.getInt()),
+                            CommandCodec.getBytes(in, in.getInt())));
+        }
+        return new RestoreStep.LoadExtensions(entries);
     }
 }

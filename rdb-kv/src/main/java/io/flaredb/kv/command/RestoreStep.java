@@ -3,6 +3,8 @@ package io.flaredb.kv.command;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.storage.RawEntry;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -24,6 +26,31 @@ public sealed interface RestoreStep {
     record Load(List<Entry> entries) implements RestoreStep {
         public Load {
             entries = List.copyOf(entries);
+        }
+    }
+
+    /** Writes stored entries of extensions. Each key must be in a {@link Namespace}. */
+    record LoadExtensions(List<RawEntry> entries) implements RestoreStep {
+        public LoadExtensions {
+            entries = List.copyOf(entries);
+            for (RawEntry entry : entries) {
+                var _ = namespaceOf(entry);
+            }
+        }
+
+        /** Returns the namespace of one of the entries. */
+        public static Namespace namespaceOf(RawEntry entry) {
+            Namespace namespace = Namespace.containing(entry.key());
+            if (namespace == null) {
+                throw new IllegalArgumentException(
+                        "the key of an extension's entry does not start with the prefix of a namespace");
+            }
+            return namespace;
+        }
+
+        /** Returns the distinct namespaces of the entries. */
+        public List<Namespace> namespaces() {
+            return entries.stream().map(LoadExtensions::namespaceOf).distinct().toList();
         }
     }
 

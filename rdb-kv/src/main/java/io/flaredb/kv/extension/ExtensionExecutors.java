@@ -7,6 +7,7 @@ import io.flaredb.storage.engine.StorageBatch;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.ServiceLoader;
+import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Passes the commands of one batch to their extensions. Confined to the apply thread. */
@@ -36,13 +37,24 @@ public final class ExtensionExecutors {
      */
     public CommandResult execute(long index, Command.Extension command) {
         Namespace namespace = command.namespace();
+        return started.computeIfAbsent(
+                        namespace.type(), _ -> extensionOf(namespace).newExecutor(batch))
+                .execute(index, command);
+    }
+
+    /** Returns the types of the extensions that this program has. */
+    public static Set<String> types() {
+        return BY_TYPE.keySet();
+    }
+
+    /** Returns the extension of a namespace in the Raft log, or throws like {@link #execute}. */
+    public static StateMachineExtension extensionOf(Namespace namespace) {
         StateMachineExtension extension = BY_TYPE.get(namespace.type());
         if (extension == null) {
             throw new IllegalStateException(
                     "the Raft log changes the %s, but this program lacks that extension; use the flaredb command"
                             .formatted(namespace));
         }
-        return started.computeIfAbsent(namespace.type(), _ -> extension.newExecutor(batch))
-                .execute(index, command);
+        return extension;
     }
 }

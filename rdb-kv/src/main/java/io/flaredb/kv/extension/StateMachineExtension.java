@@ -1,5 +1,6 @@
 package io.flaredb.kv.extension;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -15,6 +16,15 @@ public interface StateMachineExtension {
 
     /** Starts to execute the commands of one batch. */
     BatchExecutor newExecutor(StorageBatch batch);
+
+    /**
+     * Returns the value that a restore stores for an entry of a backup. Region times in the entry
+     * are those of another region. The restore has raised the version base, and executes no command
+     * until it is complete.
+     *
+     * @throws IllegalArgumentException if the entry is invalid
+     */
+    Bytes restoredValue(Namespace namespace, Bytes key, Bytes value);
 
     /** Confined to the apply thread. */
     interface BatchExecutor {

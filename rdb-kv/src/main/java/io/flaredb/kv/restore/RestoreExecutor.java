@@ -1,11 +1,15 @@
 package io.flaredb.kv.restore;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.kv.extension.ExtensionExecutors;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionVariable;
+import java.util.List;
 
 /**
  * Executes the restore commands of one storage batch. It ignores duplicates and the steps of
@@ -47,6 +51,11 @@ public final class RestoreExecutor {
                     entries.forEach(this::load);
                 }
             }
+            case RestoreStep.LoadExtensions(var entries) -> {
+                if (isCurrent && phase == RestorePhase.LOADING) {
+                    loadExtensions(entries);
+                }
+            }
             case RestoreStep.Open _ -> {
                 if (isCurrent && phase == RestorePhase.LOADING) {
                     enter(RestorePhase.RESTORED);
@@ -60,6 +69,7 @@ public final class RestoreExecutor {
             KeyRange range = batch.applyState().bounds().range();
             batch.deleteRange(range);
             batch.deleteRangeVersioned(range);
+            batch.extensions().deleteRange(range.intersect(Namespace.ALL));
         }
         batch.set(RegionVariable.RESTORE_ATTEMPT, attempt);
         batch.set(RegionVariable.RESTORE_BACKUP, backupId);
@@ -86,6 +96,20 @@ public final class RestoreExecutor {
                             ? ExpiryChange.KEEP
                             : new ExpiryChange.After(entry.ttlMillis()));
         }
+    }
+
+    /** Converts all entries first, because an invalid one must leave the batch unchanged. */
+    private void loadExtensions(List<RawEntry> entries) {
+        List<RawEntry> converted = entries.stream().map(RestoreExecutor::convert).toList();
+        converted.forEach(each -> batch.extensions().put(each.key(), each.value().unsafeArray()));
+    }
+
+    private static RawEntry convert(RawEntry entry) {
+        Namespace namespace = RestoreStep.LoadExtensions.namespaceOf(entry);
+        return new RawEntry(
+                entry.key(),
+                ExtensionExecutors.extensionOf(namespace)
+                        .restoredValue(namespace, entry.key(), entry.value()));
     }
 
     private void enter(RestorePhase phase) {

@@ -314,6 +314,15 @@ public final class KvMethod<Q, R> {
                             GetRestoreStateResponse::hasRegionError,
                             GetRestoreStateResponse::getRegionError);
 
+    public static final KvMethod<ExportExtensionsRequest, ExportExtensionsResponse>
+            EXPORT_EXTENSIONS =
+                    define(
+                            Kind.READ,
+                            FlareKvGrpc.getExportExtensionsMethod(),
+                            ExportExtensionsRequest::getContext,
+                            ExportExtensionsResponse::hasRegionError,
+                            ExportExtensionsResponse::getRegionError);
+
     public static final KvMethod<RestoreRegionRequest, RestoreRegionResponse> RESTORE_REGION =
             define(
                     Kind.REPEATABLE,

@@ -70,6 +70,7 @@ public enum AccessRule {
                 FlareKvGrpc.getExtensionScanMethod(),
                 FlareKvGrpc.getExtensionWriteMethod(),
                 FlareKvGrpc.getExtensionRenewMethod(),
+                FlareKvGrpc.getExportExtensionsMethod(),
                 PlacementDriverGrpc.getAddMemberMethod(),
                 PlacementDriverGrpc.getRemoveMemberMethod(),
                 PlacementDriverGrpc.getTransferPdLeaderMethod(),

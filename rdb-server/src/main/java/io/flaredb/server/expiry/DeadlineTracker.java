@@ -2,6 +2,7 @@ package io.flaredb.server.expiry;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
@@ -127,11 +128,22 @@ final class DeadlineTracker implements AutoCloseable {
                         startOver();
                         return;
                     }
+                    if (isBlocked(applied)) {
+                        startOver();
+                        return;
+                    }
                     metrics.processed.increment(due.size());
                     if (queue.firstMillis() < nowMillis) {
                         wakeUp.run();
                     }
                 });
+    }
+
+    /** Returns whether the region has postponed an expiry, for example during a restore. */
+    private static boolean isBlocked(ApplyResult result) {
+        return result instanceof ApplyResult.Blocked
+                || (result instanceof ApplyResult.Batch(var parts)
+                        && parts.stream().anyMatch(DeadlineTracker::isBlocked));
     }
 
     /** Discards the queue, which may now lack deadlines. A scan refills it after a delay. */

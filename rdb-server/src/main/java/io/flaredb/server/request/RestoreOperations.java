@@ -1,11 +1,17 @@
 package io.flaredb.server.request;
 
 import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RestoreStep;
+import io.flaredb.kv.extension.ExtensionExecutors;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.proto.kv.BackupEntry;
+import io.flaredb.proto.kv.ExportExtensionsRequest;
+import io.flaredb.proto.kv.ExportExtensionsResponse;
 import io.flaredb.proto.kv.GetRestoreStateRequest;
 import io.flaredb.proto.kv.GetRestoreStateResponse;
 import io.flaredb.proto.kv.KvMethod;
@@ -14,21 +20,30 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.RestoreRegionRequest;
 import io.flaredb.proto.kv.RestoreRegionResponse;
 import io.flaredb.proto.kv.RestoreStatus;
+import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.snapshot.ReadSource;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.ScanPage;
+import io.flaredb.storage.engine.KvView;
+import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionVariable;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.List;
+import java.util.Objects;
 
-/** The entries of {@link KvOperations} that restore a backup. Thread-safe. */
+/** The entries of {@link KvOperations} that create and restore a backup. Thread-safe. */
 final class RestoreOperations {
+    private static final int EXPORT_PAGE_BYTES = 1 << 20;
+
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
     private final Counter loadedBytes;
@@ -46,6 +61,60 @@ final class RestoreOperations {
     void addTo(KvOperations table) {
         table.register(KvMethod.GET_RESTORE_STATE, this::getState);
         table.register(KvMethod.RESTORE_REGION, this::restore);
+        table.register(KvMethod.EXPORT_EXTENSIONS, this::exportExtensions);
+    }
+
+    private KvOperation<ExportExtensionsResponse> exportExtensions(
+            ExportExtensionsRequest request, CallerIdentity caller) {
+        authorizer.requireClusterAdmin(KvMethod.EXPORT_EXTENSIONS, caller);
+        var _ = regionOf(request.getContext());
+        if (request.getContext().getSnapshotTimestamp() == 0) {
+            throw new IllegalArgumentException(
+                    "snapshot_timestamp is 0; an export must name a snapshot");
+        }
+        Bytes start = Bytes.wrap(request.getStartKey().toByteArray());
+        boolean countOnly = request.getCountOnly();
+        return new KvOperation.Read<>(
+                new KeyScope.Routing(KeyScope.of(Namespace.routingKey(start))),
+                request.getSerializedSize(),
+                null,
+                new ReadSource(engine)
+                        .bind(
+                                request.getContext(),
+                                (data, range, _) ->
+                                        exportPage(
+                                                data,
+                                                new KeyRange(start, range.endExclusive()),
+                                                countOnly)));
+    }
+
+    private static ExportExtensionsResponse exportPage(
+            KvView data, KeyRange range, boolean countOnly) {
+        ScanPage<RawEntry> page =
+                data.scanExtensions(
+                        new RangeScan(
+                                range,
+                                SizeLimits.MAX_BATCH_ENTRIES,
+                                EXPORT_PAGE_BYTES,
+                                false,
+                                countOnly));
+        var response =
+                ExportExtensionsResponse.newBuilder()
+                        .setCount(page.entries().size())
+                        .setResumeKey(
+                                ByteStrings.toProto(
+                                        Objects.requireNonNullElse(
+                                                page.resumeKey(), range.endExclusive())));
+        if (!countOnly) {
+            for (RawEntry entry : page.entries()) {
+                response.addEntries(
+                        BackupEntry.newBuilder()
+                                .setExtension(true)
+                                .setKey(ByteStrings.toProto(entry.key()))
+                                .setValue(ByteStrings.toProto(entry.value())));
+            }
+        }
+        return response.build();
     }
 
     private KvOperation<GetRestoreStateResponse> getState(
@@ -67,6 +136,7 @@ final class RestoreOperations {
                     return GetRestoreStateResponse.newBuilder()
                             .setStatus(statusOf(state))
                             .setHasData(hasData)
+                            .addAllExtensions(ExtensionExecutors.types())
                             .setHighestVersion(
                                     UnsignedLongs.max(state.highestVersion(), state.versionBase()))
                             .build();
@@ -79,6 +149,7 @@ final class RestoreOperations {
     private boolean hasData(RegionPeer region) {
         return region.stateMachine().transactions().hasLocks()
                 || engine.count(region.range(), 1).count() > 0
+                || engine.extensions().firstNamespace(region.range()) != null
                 || engine.countVersioned(region.range(), 1).count() > 0;
     }
 
@@ -113,8 +184,7 @@ final class RestoreOperations {
 
     private static RegionId regionOf(RegionContext target) {
         if (target.getRegionId() == 0) {
-            throw new IllegalArgumentException(
-                    "region_id is 0; a restore request must name a region");
+            throw new IllegalArgumentException("region_id is 0; the request must name a region");
         }
         return new RegionId(target.getRegionId());
     }
@@ -140,8 +210,34 @@ final class RestoreOperations {
         if (problem != null) {
             throw new IllegalArgumentException(problem);
         }
+        if (load.getEntriesList().stream().anyMatch(BackupEntry::getExtension)) {
+            return loadExtensions(load.getEntriesList());
+        }
         return new RestoreStep.Load(
                 load.getEntriesList().stream().map(RestoreOperations::entryOf).toList());
+    }
+
+    private static RestoreStep loadExtensions(List<BackupEntry> entries) {
+        if (!entries.stream().allMatch(BackupEntry::getExtension)) {
+            throw new IllegalArgumentException(
+                    "the load mixes keys with the entries of extensions; send them separately");
+        }
+        var step =
+                new RestoreStep.LoadExtensions(
+                        entries.stream()
+                                .map(each ->
+                                        new RawEntry(
+                                                Bytes.wrap(each.getKey().toByteArray()),
+                                                Bytes.wrap(each.getValue().toByteArray())))
+                                .toList());
+        for (Namespace namespace : step.namespaces()) {
+            if (!ExtensionExecutors.types().contains(namespace.type())) {
+                throw new IllegalArgumentException(
+                        "extension is \"%s\"; this store has %s"
+                                .formatted(namespace.type(), ExtensionExecutors.types()));
+            }
+        }
+        return step;
     }
 
     private static RestoreStep.Entry entryOf(BackupEntry entry) {

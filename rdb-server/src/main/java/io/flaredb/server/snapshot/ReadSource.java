@@ -25,7 +25,8 @@ public record ReadSource(StorageEngine engine) {
                     KvMethod.CAS_GET,
                     KvMethod.CAS_BATCH_GET,
                     KvMethod.CAS_SCAN,
-                    KvMethod.CAS_COUNT);
+                    KvMethod.CAS_COUNT,
+                    KvMethod.EXPORT_EXTENSIONS);
 
     /** Builds the response to a read. */
     @FunctionalInterface

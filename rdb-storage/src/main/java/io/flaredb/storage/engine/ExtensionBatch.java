@@ -5,6 +5,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.RangeDeletion;
+import io.flaredb.storage.mutation.WriteSet;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Iterator;
@@ -22,6 +24,7 @@ public final class ExtensionBatch implements ExtensionReader {
 
     private final ExtensionReader committed;
     private final NavigableMap<Bytes, Mutation> changes = new TreeMap<>();
+    private final KeyRangeSet deleted = new KeyRangeSet();
     private long sizeBytes;
 
     ExtensionBatch(ExtensionReader committed) {
@@ -37,6 +40,21 @@ public final class ExtensionBatch implements ExtensionReader {
     /** Deletes an entry if it exists. */
     public void delete(Bytes key) {
         change(key, null);
+    }
+
+    /** Deletes all entries in a range. {@link #changes} does not list them. */
+    public void deleteRange(KeyRange range) {
+        if (!range.isEmpty()) {
+            changes.subMap(range.startInclusive(), KeyRangeSet.endOf(range)).clear();
+            deleted.add(range);
+        }
+    }
+
+    /** Adds the changes to the writes of a commit. */
+    void addTo(WriteSet writes) {
+        deleted.ranges()
+                .forEach(range -> writes.add(new RangeDeletion(ColumnFamily.EXTENSIONS, range)));
+        changes.values().forEach(writes::add);
     }
 
     private void change(Bytes key, byte @Nullable [] value) {
@@ -57,7 +75,10 @@ public final class ExtensionBatch implements ExtensionReader {
     @Override
     public byte @Nullable [] get(Bytes key) {
         Mutation change = changes.get(key);
-        return change == null ? committed.get(key) : change.stored();
+        if (change != null) {
+            return change.stored();
+        }
+        return deleted.contains(key) ? null : committed.get(key);
     }
 
     @Override
@@ -69,7 +90,7 @@ public final class ExtensionBatch implements ExtensionReader {
                 new Merger(
                         changes.subMap(range.startInclusive(), KeyRangeSet.endOf(range)).values(),
                         visitor);
-        committed.scan(range, merger);
+        committed.scan(range, (key, value) -> deleted.contains(key) || merger.visit(key, value));
         merger.visitChangesBelow(KeyRangeSet.endOf(range));
     }
 

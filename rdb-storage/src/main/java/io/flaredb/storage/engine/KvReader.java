@@ -142,6 +142,10 @@ final class KvReader implements CasEvaluator.CommittedState {
         return scan(ColumnFamily.RAW, scan, KvReader::rawEntry);
     }
 
+    ScanPage<RawEntry> scanExtensions(RangeScan scan) {
+        return scan(ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry);
+    }
+
     ScanPage<CasEntry> scanVersioned(RangeScan scan) {
         return scan(ColumnFamily.CAS, scan, KvReader::casEntry);
     }

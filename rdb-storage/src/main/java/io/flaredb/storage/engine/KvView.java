@@ -11,7 +11,7 @@ import io.flaredb.storage.cas.CasValue;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Reads both key spaces, either live or as pinned. {@link StorageEngine} documents the methods. */
+/** Reads the key spaces, either live or as pinned. {@link StorageEngine} documents the methods. */
 public interface KvView {
     @Nullable Bytes get(Bytes key);
 
@@ -28,4 +28,7 @@ public interface KvView {
     CountPage count(KeyRange range, int limit);
 
     CountPage countVersioned(KeyRange range, int limit);
+
+    /** Reads a page of {@link io.flaredb.storage.ColumnFamily#EXTENSIONS}. */
+    ScanPage<RawEntry> scanExtensions(RangeScan scan);
 }

@@ -146,6 +146,11 @@ public final class PinnedRange implements KvView, AutoCloseable {
                 });
     }
 
+    @Override
+    public ScanPage<RawEntry> scanExtensions(RangeScan scan) {
+        return firstPage(scan, (part, clamped) -> part.view().scanExtensions(clamped));
+    }
+
     private <E> ScanPage<E> firstPage(
             RangeScan scan, BiFunction<Part, RangeScan, ScanPage<E>> reader) {
         List<Part> overlapping = partsIn(scan.range());

@@ -118,6 +118,15 @@ public final class PinnedView implements KvView, AutoCloseable {
         return iterate(ColumnFamily.CAS, range, false, cursor -> KvReader.count(cursor, limit));
     }
 
+    @Override
+    public ScanPage<RawEntry> scanExtensions(RangeScan scan) {
+        return iterate(
+                ColumnFamily.EXTENSIONS,
+                scan.range(),
+                scan.reverse(),
+                cursor -> KvReader.scan(cursor, ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry));
+    }
+
     private byte @Nullable [] stored(ColumnFamily family, Bytes key) {
         return this.<byte @Nullable []>read(
                 options -> store.get(family, options, key.unsafeArray()));

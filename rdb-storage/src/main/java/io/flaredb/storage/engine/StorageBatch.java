@@ -370,7 +370,7 @@ public final class StorageBatch implements AutoCloseable {
         finished = true;
         ApplyState state = applyState();
         cas.addTo(writes);
-        extensions.changes().forEach(writes::add);
+        extensions.addTo(writes);
         leases.forEach((id, stored) ->
                 writes.add(
                         new Mutation(

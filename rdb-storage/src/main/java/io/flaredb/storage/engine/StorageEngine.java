@@ -410,6 +410,11 @@ public final class StorageEngine implements KvView, AutoCloseable {
         return reader.header(key);
     }
 
+    @Override
+    public ScanPage<RawEntry> scanExtensions(RangeScan scan) {
+        return reader.scanExtensions(scan);
+    }
+
     /** Returns the reader for the entries of extensions. */
     public ExtensionStorage extensions() {
         return extensions;

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.administration;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.blocking.FutureWaiter;
@@ -31,7 +32,7 @@ public record PreSplitter(Backend backend, OperationRunner runner) {
             // In descending order, no split has to wait for the region that the previous one
             // created.
             for (long i = regions - 1; i > 0; i--) {
-                split(sorted.get((int) (i * sorted.size() / regions)));
+                split(sorted.get((int) (i * sorted.size() / regions)), true);
             }
         } catch (FlareDbException e) {
             // The regions split by size instead, and the load itself reports an unavailable
@@ -39,9 +40,20 @@ public record PreSplitter(Backend backend, OperationRunner runner) {
         }
     }
 
-    private void split(Bytes key) {
+    /** Gives a range its own region, which the placement driver does not merge. */
+    public void isolate(KeyRange range) {
         try {
-            FutureWaiter.change(runner.start(deadline -> backend.splitRegion(key, true, deadline)));
+            split(range.endExclusive(), false);
+            split(range.startInclusive(), false);
+        } catch (FlareDbException e) {
+            // The range shares a region until a node serves it.
+        }
+    }
+
+    private void split(Bytes key, boolean autoMerge) {
+        try {
+            FutureWaiter.change(
+                    runner.start(deadline -> backend.splitRegion(key, autoMerge, deadline)));
         } catch (InvalidRequestException e) {
             // The key is a boundary already, or it is inside a protected prefix.
         }

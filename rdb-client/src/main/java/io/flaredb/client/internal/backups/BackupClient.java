@@ -57,7 +57,9 @@ public final class BackupClient implements Backups {
             try (Snapshot snapshot = snapshots.get();
                     ChainReader older = new ChainReader(base)) {
                 manifest.setTimestamp(snapshot.timestamp()).setHighestVersion(highestVersion());
-                new SnapshotCopier(snapshot, new DeltaWriter(older, out), manifest, options).run();
+                new SnapshotCopier(
+                                cluster, snapshot, new DeltaWriter(older, out), manifest, options)
+                        .run();
             }
             return out.commit(manifest).describe();
         } catch (SnapshotLostException e) {

@@ -1,15 +1,22 @@
 package io.flaredb.client.internal.backups;
 
+import com.google.common.collect.AbstractIterator;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.view.PinnedSender;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.auth.ImportPolicyRequest;
+import io.flaredb.proto.kv.ExportExtensionsRequest;
+import io.flaredb.proto.kv.ExportExtensionsResponse;
 import io.flaredb.proto.kv.GetRestoreStateRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RestoreRegionRequest;
@@ -20,11 +27,17 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.LongFunction;
+import org.jspecify.annotations.Nullable;
 
 /** Sends the requests of a backup or restore. Each has the client's timeout. Thread-safe. */
 record BackupRpcs(Backend backend, OperationRunner runner) {
     /** A region and its response to GetRestoreState. */
-    record RegionState(KeyRange range, RestoreStatus status, boolean hasData, long highestVersion) {
+    record RegionState(
+            KeyRange range,
+            RestoreStatus status,
+            boolean hasData,
+            long highestVersion,
+            List<String> extensions) {
         boolean isIn(RestoreStatus.Phase phase) {
             return status.getPhase() == phase;
         }
@@ -57,8 +70,43 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
                                                 region.range(),
                                                 state.getStatus(),
                                                 state.getHasData(),
-                                                state.getHighestVersion()),
+                                                state.getHighestVersion(),
+                                                state.getExtensionsList()),
                                 deadline));
+    }
+
+    /** Reads the entries of all extensions from a snapshot, one page per step of the iterator. */
+    Iterable<ExportExtensionsResponse> extensionPages(long timestamp, boolean countOnly) {
+        KvSender pinned = new PinnedSender(backend.kv(), timestamp, () -> false);
+        return () ->
+                new AbstractIterator<>() {
+                    private Bytes start = Namespace.ALL.startInclusive();
+
+                    @Override
+                    protected @Nullable ExportExtensionsResponse computeNext() {
+                        if (!Namespace.ALL.contains(start)) {
+                            return endOfData();
+                        }
+                        ExportExtensionsResponse page = exportPage(pinned, start, countOnly);
+                        start = KvMessageMapper.toBytes(page.getResumeKey());
+                        return page;
+                    }
+                };
+    }
+
+    private ExportExtensionsResponse exportPage(KvSender pinned, Bytes start, boolean countOnly) {
+        return call(deadline ->
+                pinned.read(
+                        KvMethod.EXPORT_EXTENSIONS,
+                        Namespace.routingKey(start),
+                        region ->
+                                ExportExtensionsRequest.newBuilder()
+                                        .setContext(region.context())
+                                        .setStartKey(KvMessageMapper.toProto(start))
+                                        .setCountOnly(countOnly)
+                                        .build(),
+                        (region, page) -> page,
+                        deadline));
     }
 
     /** A region's range and its status after a step. */

@@ -15,9 +15,10 @@ import org.jspecify.annotations.Nullable;
  * thread-safe.
  */
 final class ChainReader extends AbstractIterator<BackupEntry> implements AutoCloseable {
-    /** Raw keys precede CAS keys. */
+    /** Raw keys come first, then CAS keys, then the entries of extensions. */
     static final Comparator<BackupEntry> ORDER =
-            Comparator.comparing((BackupEntry entry) -> entry.getVersion() != 0)
+            Comparator.comparing(BackupEntry::getExtension)
+                    .thenComparing(entry -> entry.getVersion() != 0)
                     .thenComparing(
                             BackupEntry::getKey, ByteString.unsignedLexicographicalComparator());
 

@@ -63,6 +63,9 @@ final class LoadPipeline {
             flush();
             region = Objects.requireNonNull(regionsByStart.floorEntry(key)).getValue();
         }
+        if (!batch.isEmpty() && batch.get(0).getExtension() != entry.getExtension()) {
+            flush();
+        }
         batch.add(entry);
         batchBytes += ChainReader.sizeOf(entry);
         if (batchBytes >= BATCH_BYTES || batch.size() == SizeLimits.MAX_BATCH_ENTRIES) {

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.backups;
 import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -14,6 +15,7 @@ import io.flaredb.client.internal.administration.PreSplitter;
 import io.flaredb.client.internal.backups.BackupRpcs.RegionState;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
 import io.flaredb.proto.kv.RestoreRegionRequest;
 import io.flaredb.proto.kv.RestoreRegionRequest.Begin;
@@ -59,6 +61,7 @@ final class RestoreAttempt {
 
     RestoreResult run() {
         List<RegionState> regions = cluster.regions();
+        requireExtensions(regions);
         try {
             return new RestoreResult(chain.newest().describe(), resumeOrRestore(regions));
         } catch (FlareDbException | UncheckedIOException e) {
@@ -71,6 +74,17 @@ final class RestoreAttempt {
                     "the restore was interrupted, and the cluster may serve no keys until it is repeated: "
                             + e.getMessage(),
                     e);
+        }
+    }
+
+    private void requireExtensions(List<RegionState> regions) {
+        for (BackupNamespace each : manifest.getNamespacesList()) {
+            if (!regions.stream()
+                    .allMatch(region -> region.extensions().contains(each.getType()))) {
+                throw new RequestRejectedException(
+                        "the backup has the %s, which this store cannot hold; restore it into a cluster that the flaredb command runs"
+                                .formatted(Namespace.of(each.getType(), each.getName())));
+            }
         }
     }
 
@@ -96,8 +110,7 @@ final class RestoreAttempt {
         requireEmpty(initial); // so that a cluster in use is not closed at all
         if (initial.stream()
                 .noneMatch(region -> region.isIn(Phase.CLOSED) || region.isIn(Phase.LOADING))) {
-            new PreSplitter(cluster.backend(), cluster.runner())
-                    .run(manifest.getDataBytes(), this::sampleKeys);
+            preSplit();
         }
         closeAll(initial);
         List<RegionState> regions = cluster.regions();
@@ -123,11 +136,25 @@ final class RestoreAttempt {
         return versionBase;
     }
 
-    private List<Bytes> sampleKeys() {
-        long intervalBytes = manifest.getDataBytes() / SAMPLES + 1;
+    private void preSplit() {
+        PreSplitter splitter = new PreSplitter(cluster.backend(), cluster.runner());
+        long keyBytes =
+                manifest.getDataBytes()
+                        - manifest.getNamespacesList().stream()
+                                .mapToLong(BackupNamespace::getDataBytes)
+                                .sum();
+        for (BackupNamespace each : manifest.getNamespacesList()) {
+            splitter.isolate(Namespace.of(each.getType(), each.getName()).range());
+        }
+        splitter.run(keyBytes, () -> sampleKeys(keyBytes));
+    }
+
+    /** Omits the entries of extensions, because a namespace cannot be split. */
+    private List<Bytes> sampleKeys(long keyBytes) {
+        long intervalBytes = keyBytes / SAMPLES + 1;
         List<Bytes> keys = new ArrayList<>();
         try (ChainReader entries = new ChainReader(chain)) {
-            for (long readBytes = 0; entries.hasNext(); ) {
+            for (long readBytes = 0; entries.hasNext() && !entries.peek().getExtension(); ) {
                 BackupEntry entry = entries.next();
                 readBytes += ChainReader.sizeOf(entry);
                 while (keys.size() < Math.min(SAMPLES, readBytes / intervalBytes)) {

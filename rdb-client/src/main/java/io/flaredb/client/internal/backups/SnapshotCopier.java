@@ -3,6 +3,7 @@ package io.flaredb.client.internal.backups;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
@@ -11,9 +12,14 @@ import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.backup.BackupNamespace;
 import io.flaredb.proto.kv.BackupEntry;
+import io.flaredb.proto.kv.ExportExtensionsResponse;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -29,6 +35,7 @@ final class SnapshotCopier {
     /** How much of a stall the copier may make up for at full speed. */
     private static final long MAX_BURST_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
+    private final BackupRpcs cluster;
     private final Snapshot snapshot;
     private final DeltaWriter out;
     private final BackupManifest.Builder manifest;
@@ -38,10 +45,12 @@ final class SnapshotCopier {
     private long dueNanos; // when the rate limit allows the bytes that have been read
 
     SnapshotCopier(
+            BackupRpcs cluster,
             Snapshot snapshot,
             DeltaWriter out,
             BackupManifest.Builder manifest,
             BackupOptions options) {
+        this.cluster = cluster;
         this.snapshot = snapshot;
         this.out = out;
         this.manifest = manifest;
@@ -64,6 +73,8 @@ final class SnapshotCopier {
     private void copy() throws IOException {
         if (options.progress() != BackupProgress.NONE) {
             totalKeys = snapshot.raw().count(KeyRange.ALL) + snapshot.count(KeyRange.ALL);
+            cluster.extensionPages(snapshot.timestamp(), true)
+                    .forEach(page -> totalKeys += page.getCount());
         }
         dueNanos = System.nanoTime();
         for (KeyValue entry : snapshot.raw().scan(KeyRange.ALL)) {
@@ -85,7 +96,30 @@ final class SnapshotCopier {
             }
             onRead(entry.key().size() + entry.value().size());
         }
+        copyExtensions();
         out.finish();
+    }
+
+    private void copyExtensions() throws IOException {
+        Map<Namespace, Long> sizes = new LinkedHashMap<>();
+        for (ExportExtensionsResponse page : cluster.extensionPages(snapshot.timestamp(), false)) {
+            for (BackupEntry entry : page.getEntriesList()) {
+                add(entry);
+                int sizeBytes = ChainReader.sizeOf(entry);
+                sizes.merge(
+                        Objects.requireNonNull(
+                                Namespace.containing(KvMessageMapper.toBytes(entry.getKey()))),
+                        (long) sizeBytes,
+                        Long::sum);
+                onRead(sizeBytes);
+            }
+        }
+        sizes.forEach((namespace, sizeBytes) ->
+                manifest.addNamespaces(
+                        BackupNamespace.newBuilder()
+                                .setType(namespace.type())
+                                .setName(namespace.name())
+                                .setDataBytes(sizeBytes)));
     }
 
     /** A key that is about to expire reports 0, which would make it permanent. */

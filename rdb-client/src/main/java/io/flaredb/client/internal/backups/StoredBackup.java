@@ -102,6 +102,11 @@ public record StoredBackup(Path directory, BackupManifest manifest) {
                 manifest.getRawKeys(),
                 manifest.getCasKeys(),
                 manifest.getLeasedKeys(),
+                manifest.getNamespacesList().stream()
+                        .map(each ->
+                                new BackupInfo.ExtensionKeySpace(
+                                        each.getType(), each.getName(), each.getDataBytes()))
+                        .toList(),
                 manifest.getDataBytes(),
                 storedBytes(),
                 (int)
