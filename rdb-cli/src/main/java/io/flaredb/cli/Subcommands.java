@@ -16,6 +16,7 @@ import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.PdCommand;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.dev.DevCommand;
+import io.flaredb.cli.etcd.EtcdCommand;
 import io.flaredb.cli.export.ExportCommand;
 import io.flaredb.cli.export.ImportCommand;
 import io.flaredb.cli.kv.CasCommand;
@@ -71,6 +72,7 @@ final class Subcommands {
                     UserCommand.class,
                     RoleCommand.class,
                     BackupCommand.class,
+                    EtcdCommand.class,
                     RecoverCommand.class,
                     BenchCommand.class,
                     CompletionCommand.class,

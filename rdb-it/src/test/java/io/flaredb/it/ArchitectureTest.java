@@ -99,7 +99,7 @@ class ArchitectureTest {
         "embedded, 'bytes proto net rpc storage pd server client'",
         "console, 'bytes net rpc client'",
         "node,     'bytes proto net rpc storage pd server console'",
-        "etcd,     'bytes proto net rpc storage raft kv server'",
+        "etcd,     'bytes proto net rpc storage raft kv server client'",
         "bench,    'bytes client'",
         "cli,      'bytes proto net cert rpc storage pd server client embedded node etcd bench'"
     })
@@ -295,10 +295,21 @@ class ArchitectureTest {
                         "watcher.WatchConsumer$Source");
     }
 
+    /** An import needs the client's routing and deduplication, for requests that are not API. */
+    @Test
+    void etcdUsesTheClientsImplementationOnlyToSendItsOwnRequests() {
+        assertThat(
+                        usesOfClientInternals()
+                                .filter(use -> moduleOf(use.getOriginClass()).equals("etcd"))
+                                .map(use -> use.getTargetClass().getName())
+                                .distinct())
+                .containsExactly(CLIENT_INTERNAL + "factory.ExtensionClient");
+    }
+
     @Test
     void noOtherModuleUsesTheClientsImplementation() {
         assertThat(usesOfClientInternals().map(use -> moduleOf(use.getOriginClass())).distinct())
-                .containsExactlyInAnyOrder("client", "embedded", "server");
+                .containsExactlyInAnyOrder("client", "embedded", "etcd", "server");
     }
 
     private static Stream<Dependency> usesOfClientInternals() {

@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class EtcdLeases {
     private static final long MIN_TTL_SECONDS = 2;
-    private static final long MAX_TTL_SECONDS = 9_000_000_000L;
+    static final long MAX_TTL_SECONDS = 9_000_000_000L;
 
     private final KeySpaceUpdate update;
     private final LeaseCaller caller;
@@ -89,10 +89,10 @@ final class EtcdLeases {
                 continue;
             }
             if (lease.deadline().equals(MvccReader.NOT_STARTED)) {
- restart(id, lease.ttlMillis(), lease.owner());
- continue;
-}
-LeaseRecord extended = MvccReader.hasEnded(lease) ? lease : lease.extendedAfter(outage);
+                restart(id, lease.ttlMillis(), lease.owner());
+                continue;
+            }
+            LeaseRecord extended = MvccReader.hasEnded(lease) ? lease : lease.extendedAfter(outage);
             if (!extended.deadline().hasPassed(nowMillis)) {
                 update.writer().putLease(id, extended);
             } else if (!tryEnd(id, lease)) {

@@ -1,14 +1,11 @@
 package io.flaredb.etcd.apply;
 
-import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.etcd.mvcc.MvccReader;
-import io.flaredb.kv.lease.LeaseRecord;
-import io.flaredb.storage.DataCorruptionException;
-
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -16,6 +13,9 @@ import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.engine.StorageBatch;
 
 /** Executes the log entries of etcd key spaces. Thread-safe. */
@@ -41,24 +41,31 @@ public final class EtcdStateMachine implements StateMachineExtension {
     }
 
     /** Leases start again, and the sweep deletes the history that the new version base compacts. */
-@Override
-public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
- KeySpaceLayout layout = new KeySpaceLayout(namespace);
- try {
-  if (layout.isState(key)) {
-   return Bytes.wrap(MvccReader.parseState(value.unsafeArray()).toBuilder().setSweepDeadlineMs(1).build().toByteArray());
-  }
-  if (layout.isLease(key)) {
-   LeaseRecord lease = LeaseRecord.decode(value);
-   return MvccReader.hasEnded(lease) ? value : lease.withDeadline(MvccReader.NOT_STARTED).encode();
-  }
-  return value;
- } catch (DataCorruptionException e) { // this must not stop the store
-  throw new IllegalArgumentException("the backup has an invalid record of the " + namespace, e);
- }
-}
+    @Override
+    public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
+        KeySpaceLayout layout = new KeySpaceLayout(namespace);
+        try {
+            if (layout.isState(key)) {
+                return Bytes.wrap(
+                        MvccReader.parseState(value.unsafeArray()).toBuilder()
+                                .setSweepDeadlineMs(1)
+                                .build()
+                                .toByteArray());
+            }
+            if (layout.isLease(key)) {
+                LeaseRecord lease = LeaseRecord.decode(value);
+                return MvccReader.hasEnded(lease)
+                        ? value
+                        : lease.withDeadline(MvccReader.NOT_STARTED).encode();
+            }
+            return value;
+        } catch (DataCorruptionException e) { // this must not stop the store
+            throw new IllegalArgumentException(
+                    "the backup has an invalid record of the " + namespace, e);
+        }
+    }
 
-private static final class Executor implements BatchExecutor {
+    private static final class Executor implements BatchExecutor {
         private final StorageBatch batch;
         private final ApplyLimits limits;
         private long responseBytes;
@@ -96,6 +103,12 @@ private static final class Executor implements BatchExecutor {
 
         private CommandResult.Opaque execute(KeySpaceRequest request, KeySpaceUpdate update) {
             KeySpaceResponse.Builder response = KeySpaceResponse.newBuilder();
+            if (request.hasDueWork() && update.state().getImportId() != 0) {
+                throw new BlockedException(); // the scheduler proposes it again
+            }
+            if (!request.hasImportStep()) {
+                MvccReader.checkNotImporting(update.state());
+            }
             EtcdLeases leases = new EtcdLeases(update, request.getCaller());
             switch (request.getRequestCase()) {
                 case PUT, DELETE_RANGE, TXN -> {
@@ -103,6 +116,9 @@ private static final class Executor implements BatchExecutor {
                 }
                 case COMPACT -> new HistorySweeper(update).compact(request.getCompact());
                 case LEASE_GRANT -> response.setLeaseGrant(leases.grant(request.getLeaseGrant()));
+                case IMPORT_STEP ->
+                        response.setState(
+                                new ImportExecutor(update).execute(request.getImportStep()));
                 case LEASE_REVOKE -> leases.revoke(request.getLeaseRevoke().getID());
                 case LEASE_RENEWAL ->
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));

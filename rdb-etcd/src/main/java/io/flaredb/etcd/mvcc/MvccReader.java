@@ -1,7 +1,5 @@
 package io.flaredb.etcd.mvcc;
 
-import io.flaredb.storage.cas.KeyExpiry;
-
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
@@ -9,10 +7,13 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.ExtensionReader;
+import io.grpc.Status;
 import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -26,12 +27,12 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MvccReader {
     /**
- * The deadline of a restored or imported lease. It is due at once, and its expiry then starts
- * the TTL. That happens only when the key space serves, however long the load takes.
- */
-public static final KeyExpiry.Deadline NOT_STARTED = new KeyExpiry.Deadline(1);
+     * The deadline of a restored or imported lease. It is due at once, and its expiry then starts
+     * the TTL. That happens only when the key space serves, however long the load takes.
+     */
+    public static final KeyExpiry.Deadline NOT_STARTED = new KeyExpiry.Deadline(1);
 
-private static final KeySpaceState INITIAL =
+    private static final KeySpaceState INITIAL =
             KeySpaceState.newBuilder().setRevision(1).setCompactRevision(-1).build();
 
     /**
@@ -76,6 +77,24 @@ private static final KeySpaceState INITIAL =
                 .setSweepDeadlineMs(1)
                 .setVersionBase(versionBase)
                 .build();
+    }
+
+    /** Throws {@link EtcdException} if the key space has only a part of an import. */
+    public static void checkNotImporting(KeySpaceStateOrBuilder state) {
+        if (state.getImportId() != 0) {
+            throw new EtcdException(
+                    Status.UNAVAILABLE.withDescription(
+                            "flaredb: an import into this key space has not finished; wait for it, or repeat flaredb etcd import"));
+        }
+    }
+
+    /** Returns the first revision whose changes are all stored, and at which a watch may start. */
+    public static long firstWatchableRevision(KeySpaceState state) {
+        long compactRevision = state.getCompactRevision();
+        // Revision 1 has no changes.
+        return compactRevision > 1 && compactRevision == state.getImportRevision()
+                ? compactRevision + 1
+                : compactRevision;
     }
 
     /** Returns a key's last change, which may be a deletion, or null if none is stored. */
@@ -171,6 +190,11 @@ private static final KeySpaceState INITIAL =
         storage.scan(
                 new KeyRange(layout.change(from), layout.change(before)),
                 (_, stored) -> visitor.test(parse(KeyChange.parser(), stored)));
+    }
+
+    /** Returns whether the key space has never been changed. Every change stores the counters. */
+    public boolean isUntouched() {
+        return storage.get(layout.state()) == null;
     }
 
     /** Returns a lease, or null if it does not exist. */

@@ -3,6 +3,7 @@ package io.flaredb.etcd.mvcc;
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.storage.engine.ExtensionBatch;
 import org.jspecify.annotations.Nullable;
@@ -42,6 +43,27 @@ public final class MvccWriter {
             change.setCreateRevision(position.revision()).setVersion(1);
         }
         append(position, key, value, head, change);
+    }
+
+    /**
+     * Writes a new key with the revisions, the version and the lease that it has in another store.
+     */
+    public void putImported(KeyValue entry, int ordinal) {
+        append(
+                new ChangePosition(entry.getModRevision(), ordinal),
+                entry.getKey(),
+                entry.getValue(),
+                null,
+                KeyChange.newBuilder()
+                        .setLease(entry.getLease())
+                        .setValueSize(entry.getValue().size())
+                        .setCreateRevision(entry.getCreateRevision())
+                        .setVersion(entry.getVersion()));
+    }
+
+    /** Deletes all records of the key space. */
+    public void clear() {
+        batch.deleteRange(layout.namespace().range());
     }
 
     /** Deletes a key, given its current version. */

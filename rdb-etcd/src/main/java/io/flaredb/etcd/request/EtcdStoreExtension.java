@@ -71,6 +71,8 @@ public final class EtcdStoreExtension implements StoreExtension {
             }
             case HISTORY -> new HistoryQuery(engine, request.getHistory()).toOperation(reads);
             case LEASE_TIME_TO_LIVE -> reads.timeToLive(request.getLeaseTimeToLive());
+            case IMPORT_STEP -> ImportOperations.step(call, request.getImportStep());
+            case IMPORT_READ -> ImportOperations.read(engine, call, request.getImportRead());
             case LEASE_LEASES -> reads.leases();
             case STATE -> reads.state();
             case STATUS -> new MaintenanceReads(engine, reads).status();

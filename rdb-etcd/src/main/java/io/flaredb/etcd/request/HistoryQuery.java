@@ -88,8 +88,9 @@ final class HistoryQuery {
     private HistoryPage.Builder read(MvccReader reader, KeySpaceState state, long appliedIndex) {
         var page = HistoryPage.newBuilder().setVersionBase(state.getVersionBase());
         var from = new ChangePosition(request.getFromRevision(), request.getFromOrdinal());
-        if (from.revision() < state.getCompactRevision() && !isUnswept(from.revision(), state)) {
-            return page.setCompacted(true).setNextRevision(state.getCompactRevision());
+        long firstRevision = MvccReader.firstWatchableRevision(state);
+        if (from.revision() < firstRevision && !isUnswept(from.revision(), state)) {
+            return page.setCompacted(true).setNextRevision(firstRevision);
         }
         ChangePosition until =
                 Comparators.min(

@@ -119,7 +119,10 @@ final class KeySpaceReads {
                     LeaseRecord lease = reader.liveLease(request.getID());
                     if (lease != null) {
                         long remaining =
-                                lease.deadline().equals(MvccReader.NOT_STARTED) ? lease.ttlMillis() : lease.deadline().remainingMillis(region.clock().nowMillis());
+                                lease.deadline().equals(MvccReader.NOT_STARTED)
+                                        ? lease.ttlMillis()
+                                        : lease.deadline()
+                                                .remainingMillis(region.clock().nowMillis());
                         response.setTTL(
                                         TimeUnit.MILLISECONDS.toSeconds(
                                                 Math.min(remaining, lease.ttlMillis() - 1)))
@@ -221,6 +224,7 @@ final class KeySpaceReads {
     private ByteString run(Query query, ExtensionReader storage, RegionPeer region) {
         KeySpaceState state = stateOf(storage, region);
         try {
+            MvccReader.checkNotImporting(state);
             KeySpaceResponse.Builder response =
                     query.run(new MvccReader(storage, layout), state, region);
             if (response.getRevision() == 0) {

@@ -40,6 +40,8 @@ public final class RequestTraits {
             case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
             case ALARM ->
                     changesAlarm(request) ? KvMethod.EXTENSION_WRITE : KvMethod.EXTENSION_SCAN;
+            case IMPORT_STEP -> KvMethod.EXTENSION_WRITE;
+            case IMPORT_READ -> KvMethod.EXTENSION_SCAN;
         };
     }
 

@@ -1,5 +1,7 @@
 package io.flaredb.etcd.watch;
 
+import io.flaredb.etcd.mvcc.MvccReader;
+
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
@@ -183,9 +185,9 @@ public final class EtcdWatchStream {
         }
         feed.add(watcher, state);
         send(response(watcher.id(), state.getRevision()).setCreated(true));
-        if (request.getStartRevision() != 0
-                && request.getStartRevision() < state.getCompactRevision()) {
-            endCompacted(watcher, state.getCompactRevision());
+        long firstRevision = MvccReader.firstWatchableRevision(state);
+        if (request.getStartRevision() != 0 && request.getStartRevision() < firstRevision) {
+            endCompacted(watcher, firstRevision);
         }
     }
 

@@ -180,7 +180,7 @@ class RequestPathTest {
             if (!method.name().startsWith("Lease")
                     && !method.name().startsWith("Snapshot")
                     && !method.name().startsWith("Txn")
-                    && !method.name().startsWith("Extension")
+                    && !method.name().contains("Extension")
                     && !method.name().contains("Restore")
                     && (transport != Transport.STREAM || method.batching() != null)) {
                 assertExecutedAndAuthorized(transport, method);

@@ -93,6 +93,7 @@ public final class DefaultFlareDb implements FlareDb {
     private final Cluster cluster;
     private final Auth auth;
     private final Backups backups;
+    private final ExtensionClient extensions;
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
     public static FlareDb connect(String endpoints, FlareDbOptions options) {
@@ -252,8 +253,13 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncTsoClient(backend, dispatching));
         this.snapshots = new SnapshotClient(kv, direct, dispatching, casOver, rawOver);
         this.backups = new BackupClient(backend, direct, this::snapshot);
+        this.extensions = new ExtensionClient(backend, direct);
         this.auth = new AuthClient(backend.auth(), direct);
         this.cluster = new ClusterAdmin(backend, direct);
+    }
+
+    ExtensionClient extensions() {
+        return extensions;
     }
 
     @Override

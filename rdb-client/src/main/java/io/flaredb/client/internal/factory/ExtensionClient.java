@@ -1,0 +1,72 @@
+package io.flaredb.client.internal.factory;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.WriteOutcomes;
+import io.flaredb.proto.kv.ExtensionRequest;
+import io.flaredb.proto.kv.ExtensionResponse;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.List;
+
+/**
+ * Sends opaque requests to a namespace of an extension, with the routing, the retries and the
+ * deduplication of a client. Only the administrative commands of extensions use it. Thread-safe.
+ */
+public final class ExtensionClient {
+    private final Backend backend;
+    private final OperationRunner runner;
+
+    ExtensionClient(Backend backend, OperationRunner runner) {
+        this.backend = backend;
+        this.runner = runner;
+    }
+
+    /** Returns a sender that shares the connections, the identity and the timeout of a client. */
+    public static ExtensionClient of(FlareDb db) {
+        return ((DefaultFlareDb) db).extensions();
+    }
+
+    /** Reads linearizably, and returns the payload of the response. */
+    public ByteString read(Namespace namespace, ByteString payload) {
+        return FutureWaiter.read(
+                runner.start(deadline ->
+                        backend.kv()
+                                .read(
+                                        KvMethod.EXTENSION_SCAN,
+                                        namespace.prefix(),
+                                        region ->
+                                                request(namespace, payload)
+                                                        .setContext(region.context())
+                                                        .build(),
+                                        (region, response) -> response.getPayload(),
+                                        deadline)));
+    }
+
+    /** Applies a write at most once, and returns the payload of the response. */
+    public ByteString write(Namespace namespace, ByteString payload) {
+        KvWrite<ExtensionRequest, ExtensionResponse, ByteString> write =
+                new KvWrite<>(
+                        KvMethod.EXTENSION_WRITE,
+                        List.of(namespace.prefix()),
+                        (region, id) ->
+                                request(namespace, payload)
+                                        .setContext(region.context())
+                                        .setRequestId(id)
+                                        .build(),
+                        ExtensionResponse::getPayload,
+                        response -> WriteOutcomes.written(null));
+        return FutureWaiter.change(runner.start(deadline -> backend.kv().write(write, deadline)));
+    }
+
+    private static ExtensionRequest.Builder request(Namespace namespace, ByteString payload) {
+        return ExtensionRequest.newBuilder()
+                .setKey(KvMessageMapper.toProto(namespace.prefix()))
+                .setPayload(payload);
+    }
+}

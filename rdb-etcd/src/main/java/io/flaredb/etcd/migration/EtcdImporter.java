@@ -1,0 +1,199 @@
+package io.flaredb.etcd.migration;
+
+import com.google.common.collect.Lists;
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.factory.ExtensionClient;
+import io.flaredb.etcd.proto.ImportStep;
+import io.flaredb.etcd.proto.ImportedKeys;
+import io.flaredb.etcd.proto.ImportedLeases;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.RangeResponse;
+import java.security.SecureRandom;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+
+/**
+ * Copies an etcd at one revision into an untouched key space, and compares the two before the key
+ * space serves. Not thread-safe.
+ */
+public final class EtcdImporter {
+    private static final int MAX_ENTRY_BYTES = 1_536 * 1_024;
+    private static final int STEP_BYTES = 512 << 10;
+    private static final int STEP_ENTRIES = 2_048;
+    private static final int SHOWN_KEY_BYTES = 100;
+
+    /** The two passes over the keys. */
+    public enum Pass {
+        COPY,
+        VERIFY
+    }
+
+    /** Receives the number of processed keys, on the thread of the import. */
+    @FunctionalInterface
+    public interface Progress {
+        void onProgress(Pass pass, long keys, long totalKeys);
+    }
+
+    /**
+     * A finished import.
+     *
+     * @param dataBytes the size of the keys and values
+     * @param endedLeases the leases that had keys at the revision, but ended before they were read
+     */
+    public record Summary(
+            long revision, long keys, long dataBytes, long leases, long endedLeases) {}
+
+    private final EtcdSource source;
+    private final ImportTarget target;
+    private final long totalKeys;
+    private final Progress progress;
+    private int copiedKeys;
+    private long dataBytes;
+
+    private EtcdImporter(
+            EtcdSource source, ImportTarget target, long totalKeys, Progress progress) {
+        this.source = source;
+        this.target = target;
+        this.totalKeys = totalKeys;
+        this.progress = progress;
+    }
+
+    /**
+     * Runs an import. After a failure, the key space may reject requests until another succeeds.
+     *
+     * @param leaseOwner the user that may renew the leases, in addition to administrators; may be
+     *     empty
+     * @throws FlareDbException if the source or the cluster fails, or the key space is in use
+     */
+    public static Summary run(
+            EtcdSource source,
+            FlareDb db,
+            Namespace keySpace,
+            String leaseOwner,
+            Progress progress) {
+        RangeResponse count = source.count();
+        var target =
+                new ImportTarget(
+                        ExtensionClient.of(db),
+                        keySpace,
+                        new SecureRandom().nextLong(1, Long.MAX_VALUE),
+                        count.getHeader().getRevision());
+        List<LeaseGrantRequest> leases =
+                source.leases(); // after the revision, so that none is too new
+        target.send(ImportStep.newBuilder().setBegin(true));
+        try {
+            return new EtcdImporter(source, target, count.getCount(), progress)
+                    .complete(leases, leaseOwner);
+        } catch (UnavailableException e) {
+            throw new UnavailableException(unfinished(e, keySpace), e);
+        } catch (RequestRejectedException e) {
+            throw new RequestRejectedException(unfinished(e, keySpace));
+        }
+    }
+
+    private static String unfinished(FlareDbException cause, Namespace keySpace) {
+        return "%s. The %s rejects requests until an import finishes"
+                .formatted(cause.getMessage(), keySpace);
+    }
+
+    private Summary complete(List<LeaseGrantRequest> leases, String owner) {
+        for (List<LeaseGrantRequest> group : Lists.partition(leases, STEP_ENTRIES)) {
+            target.send(
+                    ImportStep.newBuilder()
+                            .setLeases(
+                                    ImportedLeases.newBuilder()
+                                            .addAllLeases(group)
+                                            .setOwner(owner)));
+        }
+        copyKeys();
+        verifyLeases(leases);
+        verifyKeys();
+        KeySpaceState state = target.send(ImportStep.newBuilder().setFinish(true));
+        return new Summary(
+                target.revision(),
+                copiedKeys,
+                dataBytes,
+                leases.size(),
+                state.getLeaseCount() - leases.size());
+    }
+
+    private void copyKeys() {
+        List<KeyValue> batch = new ArrayList<>();
+        long batchBytes = 0;
+        progress.onProgress(Pass.COPY, 0, totalKeys);
+        for (Iterator<KeyValue> keys = source.keys(target.revision()); keys.hasNext(); ) {
+            KeyValue entry = keys.next();
+            int sizeBytes = entry.getKey().size() + entry.getValue().size();
+            if (sizeBytes > MAX_ENTRY_BYTES) {
+                throw new RequestRejectedException(
+                        "key %s and its value are %d bytes; the maximum is %d"
+                                .formatted(describe(entry), sizeBytes, MAX_ENTRY_BYTES));
+            }
+            if (batchBytes + sizeBytes > STEP_BYTES || batch.size() == STEP_ENTRIES) {
+                flush(batch);
+                batchBytes = 0;
+            }
+            batch.add(entry);
+            batchBytes += sizeBytes;
+            dataBytes += sizeBytes;
+        }
+        flush(batch);
+    }
+
+    private void flush(List<KeyValue> batch) {
+        if (!batch.isEmpty()) {
+            target.send(
+                    ImportStep.newBuilder()
+                            .setKeys(
+                                    ImportedKeys.newBuilder()
+                                            .addAllKvs(batch)
+                                            .setFirstOrdinal(copiedKeys)));
+            copiedKeys += batch.size();
+            batch.clear();
+            progress.onProgress(Pass.COPY, copiedKeys, totalKeys);
+        }
+    }
+
+    /** Leases have no revisions, so the source cannot be read again. */
+    private void verifyLeases(List<LeaseGrantRequest> leases) {
+        for (List<LeaseGrantRequest> group : Lists.partition(leases, STEP_ENTRIES)) {
+            if (!target.ttls(Lists.transform(group, LeaseGrantRequest::getID))
+                    .equals(Lists.transform(group, LeaseGrantRequest::getTTL))) {
+                throw new RequestRejectedException(
+                        "the leases of the copy differ from those of the source");
+            }
+        }
+    }
+
+    private void verifyKeys() {
+        Iterator<KeyValue> copies = target.keys();
+        long verified = 0;
+        for (Iterator<KeyValue> originals = source.keys(target.revision()); originals.hasNext(); ) {
+            KeyValue original = originals.next();
+            if (!copies.hasNext() || !copies.next().equals(original)) {
+                throw new RequestRejectedException(
+                        "the copy differs from the source at key " + describe(original));
+            }
+            progress.onProgress(Pass.VERIFY, ++verified, totalKeys);
+        }
+        if (copies.hasNext() || verified != totalKeys) {
+            throw new RequestRejectedException(
+                    "the copy has %d keys, but the source has counted %d and returned %d"
+                            .formatted(copiedKeys, totalKeys, verified));
+        }
+    }
+
+    private static Bytes describe(KeyValue entry) {
+        ByteString key = entry.getKey();
+        return Bytes.wrap(key.substring(0, Math.min(key.size(), SHOWN_KEY_BYTES)).toByteArray());
+    }
+}

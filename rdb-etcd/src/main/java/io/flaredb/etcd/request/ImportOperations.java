@@ -1,0 +1,111 @@
+package io.flaredb.etcd.request;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.RangeQuery;
+import io.flaredb.etcd.mvcc.ReadBudget;
+import io.flaredb.etcd.proto.ImportRead;
+import io.flaredb.etcd.proto.ImportStep;
+import io.flaredb.etcd.proto.ImportedKeys;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RenewedLeases;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.server.extension.ExtensionCall;
+import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.concurrent.TimeUnit;
+
+/** Builds the operations of an import, which only administrators may send. */
+final class ImportOperations {
+    /** Leaves room for one entry of the size that etcd allows. */
+    private static final int MAX_STEP_BYTES = 2 << 20;
+
+    private static final int PAGE_BYTES = 1 << 20;
+    private static final ByteString NO_END = ByteString.copyFrom(new byte[1]);
+
+    private ImportOperations() {}
+
+    static ExtensionOperation step(ExtensionCall call, ImportStep step) {
+        checkSize(call);
+        if (step.getId() == 0 || step.getRevision() < 1) {
+            throw new IllegalArgumentException(
+                    "import has ID %d and revision %d; the ID must not be 0, and the revision must be positive"
+                            .formatted(step.getId(), step.getRevision()));
+        }
+        ImportedKeys keys = step.getKeys();
+        if (keys.getFirstOrdinal() < 0
+                || keys.getFirstOrdinal() >= Integer.MAX_VALUE - keys.getKvsCount()) {
+            throw new IllegalArgumentException(
+                    "import has too many keys; the maximum is " + (Integer.MAX_VALUE - 1));
+        }
+        keys.getKvsList().forEach(entry -> check(entry, step.getRevision()));
+        return new ExtensionOperation.Update(
+                ExtensionOperation.Permissions.ADMIN,
+                new Command.Extension(
+                        call.namespace(),
+                        Command.Extension.Kind.WRITE,
+                        true,
+                        Bytes.wrap(call.payload().toByteArray())),
+                result -> ByteStrings.toProto(result.retained()));
+    }
+
+    private static void checkSize(ExtensionCall call) {
+        if (call.payload().size() > MAX_STEP_BYTES) {
+            throw new IllegalArgumentException(
+                    "request is %d bytes; the maximum is %d"
+                            .formatted(call.payload().size(), MAX_STEP_BYTES));
+        }
+    }
+
+    private static void check(KeyValue entry, long revision) {
+        if (entry.getKey().isEmpty()
+                || entry.getVersion() < 1
+                || entry.getModRevision() < 1
+                || entry.getModRevision() > revision) {
+            throw new IllegalArgumentException(
+                    "entry has version %d and mod revision %d; it must have a key, and have existed at revision %d"
+                            .formatted(entry.getVersion(), entry.getModRevision(), revision));
+        }
+    }
+
+    static ExtensionOperation read(StorageEngine engine, ExtensionCall call, ImportRead request) {
+        checkSize(call);
+        KeySpaceLayout layout = new KeySpaceLayout(call.namespace());
+        return new ExtensionOperation.Query(
+                ExtensionOperation.Permissions.ADMIN,
+                null,
+                null,
+                _ ->
+                        engine.extensions()
+                                .atSnapshot(snapshot ->
+                                        read(new MvccReader(snapshot, layout), request)
+                                                .build()
+                                                .toByteString()));
+    }
+
+    private static KeySpaceResponse.Builder read(MvccReader reader, ImportRead request) {
+        if (request.getLeaseIdsCount() > 0) {
+            RenewedLeases.Builder ttls = RenewedLeases.newBuilder();
+            for (long id : request.getLeaseIdsList()) {
+                LeaseRecord lease = reader.liveLease(id);
+                ttls.addTtls(
+                        lease == null ? 0 : TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
+            }
+            return KeySpaceResponse.newBuilder().setRenewedLeases(ttls);
+        }
+        var range =
+                RangeRequest.newBuilder().setKey(request.getStartKey()).setRangeEnd(NO_END).build();
+        RangeQuery page =
+                new RangeQuery(reader, range, ReadBudget.unlimited()).inPages(PAGE_BYTES, true);
+        return KeySpaceResponse.newBuilder()
+                .setRange(page.run(ChangePosition.startOf(Long.MAX_VALUE)))
+                .setResumeKey(page.resumeKey());
+    }
+}
