@@ -32,7 +32,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
             Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER);
 
     /** Counting probes instead of time keeps a pause of this process from ending streams. */
-    private static final int MAX_UNANSWERED_PROBES = 6;
+    private static final int MAX_PROBES_SINCE_SUCCESS = 6;
 
     private static final Executor NEXT_PROBE =
             CompletableFuture.delayedExecutor(500, TimeUnit.MILLISECONDS);
@@ -41,7 +41,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     private final KeySpaceClient keySpace;
     private final StreamRegistry all = new StreamRegistry(STOPPED);
     private final StreamRegistry needingLeader = new StreamRegistry(EtcdError.NO_LEADER.status());
-    private final AtomicInteger unansweredProbes = new AtomicInteger();
+    private final AtomicInteger probesSinceSuccess = new AtomicInteger();
     private final AtomicBoolean probing = new AtomicBoolean();
     private volatile boolean closed;
 
@@ -73,7 +73,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     }
 
     private boolean isLeaderless() {
-        return unansweredProbes.get() > MAX_UNANSWERED_PROBES;
+        return probesSinceSuccess.get() > MAX_PROBES_SINCE_SUCCESS;
     }
 
     private void probe() {
@@ -82,10 +82,10 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         }
         NEXT_PROBE.execute(this::probe);
         if (needingLeader.isEmpty() && !isLeaderless()) {
-            unansweredProbes.set(0);
+            probesSinceSuccess.set(0);
             return;
         }
-        unansweredProbes.incrementAndGet();
+        probesSinceSuccess.incrementAndGet();
         if (isLeaderless()) {
             needingLeader.closeOpen();
         }
@@ -96,7 +96,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
                             if (error == null
                                     || Status.fromThrowable(error).getCode()
                                             == Status.Code.RESOURCE_EXHAUSTED) {
-                                unansweredProbes.set(0);
+                                probesSinceSuccess.set(0);
                             }
                         });
     }

@@ -14,11 +14,14 @@ import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /** Serves etcd's {@code Watch} service. Thread-safe. */
 public final class EtcdWatchService implements BindableService {
-    /** The number of requests that a stream queues. */
-    private static final int REQUEST_WINDOW = 8;
+    /** A stream reads no further request while its queued ones have this size. */
+    private static final int MAX_QUEUED_BYTES = 128 * 1024;
+
+    private static final int REQUEST_OVERHEAD_BYTES = 512;
 
     private static final WatchResponse RESET = WatchResponse.newBuilder().build();
 
@@ -52,12 +55,13 @@ public final class EtcdWatchService implements BindableService {
         call.setOnCancelHandler(stream::close);
         call.setOnCloseHandler(stream::close);
         call.disableAutoRequest();
-        call.request(REQUEST_WINDOW);
+        call.request(1);
         return new StreamObserver<>() {
             @Override
             public void onNext(WatchRequest request) {
                 try {
-                    stream.onRequest(CallBinder.checkSize(request));
+                    sink.onRequestQueued(CallBinder.checkSize(request));
+                    stream.onRequest(request);
                 } catch (EtcdException e) {
                     stream.fail(e.getStatus());
                 }
@@ -75,7 +79,14 @@ public final class EtcdWatchService implements BindableService {
         };
     }
 
-    private record CallSink(ServerCallStreamObserver<WatchResponse> call) implements EtcdWatchSink {
+    private static final class CallSink implements EtcdWatchSink {
+        private final ServerCallStreamObserver<WatchResponse> call;
+        private final AtomicInteger queuedBytes = new AtomicInteger();
+
+        CallSink(ServerCallStreamObserver<WatchResponse> call) {
+            this.call = call;
+        }
+
         @Override
         public boolean isReady() {
             return call.isReady();
@@ -99,9 +110,22 @@ public final class EtcdWatchService implements BindableService {
                             "flaredb: the client has stopped reading its watch responses"));
         }
 
+        void onRequestQueued(WatchRequest request) {
+            if (queuedBytes.addAndGet(memoryOf(request)) < MAX_QUEUED_BYTES) {
+                call.request(1);
+            }
+        }
+
         @Override
-        public void onRequestHandled() {
-            call.request(1);
+        public void onRequestHandled(WatchRequest request) {
+            int before = queuedBytes.getAndAdd(-memoryOf(request));
+            if (before >= MAX_QUEUED_BYTES && before - memoryOf(request) < MAX_QUEUED_BYTES) {
+                call.request(1);
+            }
+        }
+
+        private static int memoryOf(WatchRequest request) {
+            return REQUEST_OVERHEAD_BYTES + request.getSerializedSize();
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.watch;
 
+import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.grpc.Status;
 
@@ -19,6 +20,6 @@ public interface EtcdWatchSink {
     /** Ends a stalled stream and discards its unsent responses. */
     void reset();
 
-    /** Allows the client one more request. */
-    default void onRequestHandled() {}
+    /** Reports that a request has left the stream's queue, which the transport must bound. */
+    default void onRequestHandled(WatchRequest request) {}
 }

@@ -144,7 +144,7 @@ public final class EtcdWatchStream {
         if (active != null && !reading) {
             advance(active);
         }
-        answerProgressRequest();
+        sendRequestedProgress();
     }
 
     private void handleNextRequest() {
@@ -168,7 +168,7 @@ public final class EtcdWatchStream {
             case PROGRESS_REQUEST -> progressRequested = true;
             case REQUESTUNION_NOT_SET -> {}
         }
-        sink.onRequestHandled();
+        sink.onRequestHandled(request);
         schedule();
     }
 
@@ -218,7 +218,7 @@ public final class EtcdWatchStream {
     }
 
     /** A lower revision than that of a sent event would make a resuming client repeat events. */
-    private void answerProgressRequest() {
+    private void sendRequestedProgress() {
         if (progressRequested
                 && !released
                 && active == null

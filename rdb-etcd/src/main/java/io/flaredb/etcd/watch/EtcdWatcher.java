@@ -52,9 +52,9 @@ final class EtcdWatcher {
         this.stateAtCreation = state;
         this.onPending = onPending;
         this.next =
-                request.getStartRevision() == 0
+                request.getStartRevision() <= 0
                         ? ChangePosition.after(state.getRevision())
-                        : ChangePosition.startOf(Math.max(1, request.getStartRevision()));
+                        : ChangePosition.startOf(request.getStartRevision());
     }
 
     long id() {

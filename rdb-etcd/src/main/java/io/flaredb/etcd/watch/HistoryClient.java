@@ -89,7 +89,7 @@ final class HistoryClient {
     private <T> void read(
             Supplier<CompletableFuture<T>> read, Consumer<T> onResult, Runnable onFailure) {
         var _ =
-                Futures.started(read::get)
+                Futures.started(read)
                         .whenComplete((result, error) -> {
                             if (error == null) {
                                 loop.execute(() -> onResult.accept(result));

@@ -7,10 +7,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.auth.Permission;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Event;
+import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
 import io.flaredb.etcd.proto.RequestOp;
@@ -24,12 +29,22 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.node.DevServer;
+import io.flaredb.node.NodeDirectory;
+import io.flaredb.pd.PdOptions;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.watch.UnsentEventBudget;
 import io.flaredb.server.watch.WatchAdmission;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchResources;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.testcerts.TestCertificates;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -95,6 +110,19 @@ class EtcdWatchTest {
         assertThat(describe(read(call))).containsExactly("a=1", "a=2 was 1");
         keySpace.kv().deleteRange(delete(prefix + "a", "").build());
         assertThat(describe(read(call))).containsExactly("-a was 2");
+        call.cancel("done", null);
+    }
+
+    @Test
+    void handlesMoreRequestsThanItQueues() throws Exception {
+        var call = WatchGrpc.newBlockingV2Stub(keySpace.channel()).watch();
+        for (int i = 0; i < 1_000; i++) {
+            call.write(create(all()));
+        }
+
+        for (int i = 0; i < 1_000; i++) {
+            assertThat(read(call).getWatchId()).isEqualTo(i);
+        }
         call.cancel("done", null);
     }
 
@@ -321,6 +349,54 @@ class EtcdWatchTest {
         client.watch(all());
     }
 
+    @Test
+    void requiresTheReadPermissionAtFirstAndForEachEvent(@TempDir Path other) {
+        TestCertificates ca = new TestCertificates(other);
+        var tls =
+                ServerEnvironment.DEFAULT.withCredentials(
+                        ca.node().serverCredentials(), ca.node().channelCredentials());
+        ServerAddress anyPort = ServerAddress.of(new HostAndPort("127.0.0.1", 0));
+        try (var cluster =
+                        new DevServer(
+                                new NodeDirectory(other.resolve("data")),
+                                anyPort,
+                                anyPort,
+                                StoreOptions.defaults()
+                                        .withEnvironment(tls)
+                                        .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
+                                        .withInitialRegions(new InitialRegions(1, List.of())),
+                                PdOptions.defaults().withEnvironment(tls),
+                                _ -> {});
+                var admin =
+                        FlareDb.connect(
+                                cluster.pdAddress().toString(),
+                                FlareDbOptions.defaults()
+                                        .withCredentials(ca.client("root").channelCredentials()))) {
+            admin.auth().createRole("reader");
+            admin.auth().grant("reader", Permission.READ, Bytes.utf8(prefix));
+            admin.auth().createUser("alice", "reader");
+            StoreNode node = cluster.store().node();
+            var secured = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            dispatchers.add(new EtcdWatchDispatcher(secured, node.watches().resources(), TINY));
+            Client alice = new Client(dispatchers.getLast(), CallerIdentity.user("alice"));
+            String denied =
+                    "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+
+            alice.stream.onRequest(create(all().setRangeEnd(copyFromUtf8("z"))));
+            assertThat(alice.next().getCancelReason()).isEqualTo(denied);
+            alice.watch(all());
+            admin.auth().revokeRole("alice", "reader");
+            secured.execute(
+                            KeySpaceRequest.newBuilder()
+                                    .setPut(put(prefix + "a", "secret"))
+                                    .build(),
+                            KeySpaceClient.AS_NODE)
+                    .join();
+
+            assertThat(alice.next().getCancelReason()).isEqualTo(denied);
+        }
+    }
+
     private EtcdWatchDispatcher dispatcher(EtcdWatchLimits limits) {
         return dispatcher(limits, Duration.ofHours(1), 100);
     }
@@ -404,7 +480,11 @@ class EtcdWatchTest {
         private volatile boolean ready = true;
 
         Client(EtcdWatchDispatcher dispatcher) {
-            stream = dispatcher.open(CallerIdentity.NODE, this);
+            this(dispatcher, CallerIdentity.NODE);
+        }
+
+        Client(EtcdWatchDispatcher dispatcher, CallerIdentity caller) {
+            stream = dispatcher.open(caller, this);
         }
 
         void setReady(boolean value) {
