@@ -1,8 +1,7 @@
 package io.flaredb.etcd.watch;
 
-import io.flaredb.etcd.mvcc.MvccReader;
-
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.KeySpaceState;

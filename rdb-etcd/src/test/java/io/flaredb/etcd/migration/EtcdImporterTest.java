@@ -1,12 +1,5 @@
 package io.flaredb.etcd.migration;
 
-import io.grpc.StatusException;
-import java.util.concurrent.TimeUnit;
-import io.flaredb.etcd.proto.WatchResponse;
-import io.flaredb.etcd.proto.WatchGrpc;
-import io.flaredb.etcd.proto.WatchCreateRequest;
-import io.flaredb.etcd.proto.WatchRequest;
-
 import static io.flaredb.etcd.EtcdRequests.delete;
 import static io.flaredb.etcd.EtcdRequests.entries;
 import static io.flaredb.etcd.EtcdRequests.get;
@@ -34,10 +27,16 @@ import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.proto.WatchResponse;
 import io.grpc.InsecureChannelCredentials;
+import io.grpc.StatusException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -140,18 +139,22 @@ class EtcdImporterTest {
     }
 
     @Test
-void aWatchCanStartOnlyAfterTheImportedRevision() {
- write(source, put("a", "1"));
- write(source, put("b", "1"));
- var _ = source.kv().deleteRange(delete("b", "").build());
- long revision = run(SILENT).revision();
- write(target, put("a", "2"));
+    void aWatchCanStartOnlyAfterTheImportedRevision() {
+        write(source, put("a", "1"));
+        write(source, put("b", "1"));
+        var _ = source.kv().deleteRange(delete("b", "").build());
+        long revision = run(SILENT).revision();
+        write(target, put("a", "2"));
 
- assertThat(watchFrom(revision).getCompactRevision()).isEqualTo(revision + 1);
- assertThat(watchFrom(revision + 1).getEventsList()).singleElement().satisfies(event -> assertThat(entries(List.of(event.getPrevKv(), event.getKv()))).containsExactly("a=1", "a=2"));
-}
+        assertThat(watchFrom(revision).getCompactRevision()).isEqualTo(revision + 1);
+        assertThat(watchFrom(revision + 1).getEventsList())
+                .singleElement()
+                .satisfies(event ->
+                        assertThat(entries(List.of(event.getPrevKv(), event.getKv())))
+                                .containsExactly("a=1", "a=2"));
+    }
 
-@Test
+    @Test
     void leasesStartOnlyAfterTheImport() {
         grant(7, 2);
         write(source, put("leased", "").setLease(7));
@@ -206,21 +209,29 @@ void aWatchCanStartOnlyAfterTheImportedRevision() {
     }
 
     /** Returns the response that follows the confirmation of a new watcher. */
-private WatchResponse watchFrom(long revision) {
- var call = WatchGrpc.newBlockingV2Stub(target.channel()).withDeadlineAfter(1, TimeUnit.MINUTES).watch();
- var create = WatchCreateRequest.newBuilder().setKey(ByteString.copyFromUtf8("a")).setRangeEnd(ByteString.copyFromUtf8("z")).setStartRevision(revision).setPrevKv(true);
- try {
-  call.write(WatchRequest.newBuilder().setCreateRequest(create).build());
-  assertThat(call.read().getCreated()).isTrue();
-  return call.read();
- } catch (InterruptedException | StatusException e) {
-  throw new AssertionError(e);
- } finally {
-  call.cancel("done", null);
- }
-}
+    private WatchResponse watchFrom(long revision) {
+        var call =
+                WatchGrpc.newBlockingV2Stub(target.channel())
+                        .withDeadlineAfter(1, TimeUnit.MINUTES)
+                        .watch();
+        var create =
+                WatchCreateRequest.newBuilder()
+                        .setKey(ByteString.copyFromUtf8("a"))
+                        .setRangeEnd(ByteString.copyFromUtf8("z"))
+                        .setStartRevision(revision)
+                        .setPrevKv(true);
+        try {
+            call.write(WatchRequest.newBuilder().setCreateRequest(create).build());
+            assertThat(call.read().getCreated()).isTrue();
+            return call.read();
+        } catch (InterruptedException | StatusException e) {
+            throw new AssertionError(e);
+        } finally {
+            call.cancel("done", null);
+        }
+    }
 
-private void grant(long id, long ttl) {
+    private void grant(long id, long ttl) {
         var _ =
                 source.leases()
                         .leaseGrant(LeaseGrantRequest.newBuilder().setID(id).setTTL(ttl).build());
