@@ -20,6 +20,14 @@
       <artifactId>rdb-server</artifactId>
     </dependency>
     <dependency>
+      <groupId>com.google.protobuf</groupId>
+      <artifactId>protobuf-java-util</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>com.google.code.gson</groupId>
+      <artifactId>gson</artifactId>
+    </dependency>
+    <dependency>
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-client</artifactId>
     </dependency>

@@ -1,12 +1,15 @@
 package io.flaredb.etcd;
 
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.gateway.GatewayLimits;
+import io.flaredb.etcd.gateway.JsonGateway;
 import io.flaredb.etcd.lock.EtcdElectionService;
 import io.flaredb.etcd.lock.EtcdLockService;
 import io.flaredb.etcd.lock.RecipeRunner;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdAuthService;
+import io.flaredb.etcd.service.EtcdAuthenticator;
 import io.flaredb.etcd.service.EtcdClusterService;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
@@ -18,10 +21,12 @@ import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.etcd.watch.EtcdWatchService;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.SecondaryPort;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreServer;
+import io.grpc.BindableService;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -45,15 +50,15 @@ public final class EtcdServer implements AutoCloseable {
     private final StreamTerminator terminator;
     private final EtcdWatchDispatcher watches;
     private final RecipeRunner recipes;
-    private final RpcServer server;
+    private final SecondaryPort server;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
 
-    private EtcdServer(StoreServer store, String name, HostAndPort address) {
+    private EtcdServer(
+            StoreServer store, String name, HostAndPort address, GatewayLimits gatewayLimits) {
         node = store.node();
         namespace = namespaceOf(name);
-        EventLoops loops = new EventLoops();
         KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
-        CallBinder binder = new CallBinder(loops, store.responseBudget());
+        CallBinder binder = new CallBinder(store.rpc().loops(), store.responseBudget());
         EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
         terminator = new StreamTerminator(keySpace);
         watches =
@@ -62,25 +67,35 @@ public final class EtcdServer implements AutoCloseable {
         EtcdKvService kv = new EtcdKvService(keySpace, binder);
         EtcdLeaseService leases = new EtcdLeaseService(keySpace, binder);
         recipes = new RecipeRunner(kv, leases, watches);
+        ServerEnvironment environment = store.options().environment();
+        List<BindableService> services =
+                List.of(
+                        kv,
+                        members,
+                        new EtcdMaintenanceService(keySpace, binder),
+                        new EtcdAuthService(environment.accessControl(), keySpace, binder),
+                        terminator.guard(leases),
+                        new EtcdLockService(recipes),
+                        terminator.guard(new EtcdElectionService(recipes)),
+                        terminator.guard(new EtcdWatchService(watches)));
         server =
-                RpcServer.start(
+                new SecondaryPort(
+                        store.rpc(),
                         address,
-                        store.options().environment(),
-                        List.of(
-                                kv,
-                                members,
-                                new EtcdMaintenanceService(keySpace, binder),
-                                new EtcdAuthService(
-                                        store.options().environment().accessControl(),
-                                        keySpace,
-                                        binder),
-                                terminator.guard(leases),
-                                new EtcdLockService(recipes),
-                                terminator.guard(new EtcdElectionService(recipes)),
-                                terminator.guard(new EtcdWatchService(watches))),
-                        STOP_GRACE,
-                        loops);
-        members.publish(server.address());
+                        services,
+                        new EtcdAuthenticator(environment.accessControl()),
+                        new JsonGateway(
+                                services,
+                                keySpace,
+                                new RpcMetrics(environment.meterRegistry()),
+                                gatewayLimits),
+                        STOP_GRACE);
+        try {
+            members.publish(server.address());
+        } catch (IllegalArgumentException e) {
+            server.close();
+            throw e;
+        }
     }
 
     /**
@@ -92,7 +107,13 @@ public final class EtcdServer implements AutoCloseable {
      * @throws io.flaredb.rpc.CannotListenException if the address is in use
      */
     public static EtcdServer start(StoreServer store, String name, HostAndPort address) {
-        EtcdServer started = new EtcdServer(store, name, address);
+        return start(store, name, address, GatewayLimits.DEFAULT);
+    }
+
+    /** Starts a server with custom limits. Visible for tests. */
+    static EtcdServer start(
+            StoreServer store, String name, HostAndPort address, GatewayLimits gatewayLimits) {
+        EtcdServer started = new EtcdServer(store, name, address, gatewayLimits);
         started.isolate();
         started.isolated
                 .copy()

@@ -2,12 +2,14 @@ package io.flaredb.etcd;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.etcd.gateway.GatewayLimits;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DevServer;
 import io.flaredb.node.NodeDirectory;
 import io.flaredb.pd.PdOptions;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -30,15 +32,21 @@ public final class TestKeySpace implements AutoCloseable {
     private final ManagedChannel channel;
 
     public TestKeySpace(Path directory) {
+        this(directory, ServerEnvironment.DEFAULT);
+    }
+
+    /** With TLS, {@link #channel} is not usable. */
+    public TestKeySpace(Path directory, ServerEnvironment environment) {
         cluster =
                 new DevServer(
                         new NodeDirectory(directory),
                         ServerAddress.of(ANY_PORT),
                         ServerAddress.of(ANY_PORT),
                         StoreOptions.defaults()
+                                .withEnvironment(environment)
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                                 .withInitialRegions(new InitialRegions(1, List.of())),
-                        PdOptions.defaults(),
+                        PdOptions.defaults().withEnvironment(environment),
                         failure ->
                                 LoggerFactory.getLogger(TestKeySpace.class)
                                         .error("fatal error", failure));
@@ -50,6 +58,11 @@ public final class TestKeySpace implements AutoCloseable {
         return Grpc.newChannelBuilder(address.toString(), InsecureChannelCredentials.create())
                 .maxInboundMessageSize(Integer.MAX_VALUE)
                 .build();
+    }
+
+    /** Serves the key space on a further port, which the caller closes. */
+    public EtcdServer serve(GatewayLimits limits) {
+        return EtcdServer.start(cluster.store(), EtcdServer.DEFAULT_NAME, ANY_PORT, limits);
     }
 
     public DevServer cluster() {

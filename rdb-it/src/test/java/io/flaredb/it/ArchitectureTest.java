@@ -126,7 +126,7 @@ class ArchitectureTest {
         "org.bouncycastle..,  'io.flaredb.cert..'",
         "picocli..,           'io.flaredb.cli..'",
         "ch.qos.logback..,    'io.flaredb.cli..'",
-        "com.google.gson..,   'io.flaredb.cli.. io.flaredb.bench.report.. io.flaredb.console..'"
+        "com.google.gson..,   'io.flaredb.cli.. io.flaredb.bench.report.. io.flaredb.console.. io.flaredb.etcd.gateway..'"
     })
     void libraryIsUsedOnlyByItsOwners(String library, String owners) {
         noClasses()

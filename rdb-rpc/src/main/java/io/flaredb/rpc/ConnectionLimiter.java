@@ -11,10 +11,11 @@ import io.grpc.ServerInterceptor;
 import io.grpc.ServerTransportFilter;
 import io.grpc.Status;
 import io.grpc.health.v1.HealthGrpc;
-import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelFactory;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
+import io.grpc.netty.shaded.io.netty.channel.ServerChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
@@ -37,7 +38,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Enforces the {@link ConnectionLimits} of one server.
+ * Enforces the {@link ConnectionLimits} of one server, for all its ports together.
  *
  * <p>Clients and stores connect to the same port, so a new connection is <em>pending</em> until its
  * first call shows which of the two opened it.
@@ -50,7 +51,8 @@ import org.slf4j.LoggerFactory;
  *       connection is closed. Health checks are still served.
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
  *       the new connection is closed before the next one is accepted.
- *   <li>A connection that stays pending is closed after a timeout.
+ *   <li>A connection that stays pending is closed after a timeout, except on a {@link
+ *       SecondaryPort}.
  * </ul>
  *
  * <p>Thread-safe.
@@ -107,14 +109,32 @@ final class ConnectionLimiter {
     }
 
     /**
-     * Applies the limits to a server. Its interceptor must run directly after authentication.
+     * Returns the factory for the listening socket of a port. The port also needs {@link #lookup}
+     * and {@link #admission}.
      *
      * @param onAccepted receives each accepted connection before any of its input is read
+     * @param needsFirstCall whether a connection that stays pending is closed after the timeout
      */
-    void install(NettyServerBuilder server, Consumer<Channel> onAccepted) {
-        server.channelFactory(() -> new ListenChannel(onAccepted))
-                .addTransportFilter(new ConnectionLookup())
-                .intercept(new CallAdmission());
+    ChannelFactory<ServerChannel> listenChannels(
+            Consumer<Channel> onAccepted, boolean needsFirstCall) {
+        return () -> new ListenChannel(onAccepted, needsFirstCall);
+    }
+
+    ServerTransportFilter lookup() {
+        return new ConnectionLookup();
+    }
+
+    /** Returns the interceptor that must run directly after authentication. */
+    ServerInterceptor admission() {
+        return new CallAdmission();
+    }
+
+    /**
+     * Returns the channel of a transport that has passed {@link #lookup}, or null if it is closed.
+     */
+    static @Nullable Channel channelOf(Attributes transport) {
+        Connection connection = transport.get(CONNECTION);
+        return connection == null ? null : connection.channel;
     }
 
     /** Publishes the numbers of open and rejected connections, tagged with the server's address. */
@@ -135,12 +155,12 @@ final class ConnectionLimiter {
         return counts[state.ordinal()];
     }
 
-    private synchronized boolean tryAccept(Channel channel) {
+    private synchronized boolean tryAccept(Channel channel, boolean needsFirstCall) {
         int open = count(State.PENDING) + count(State.CLIENT) + count(State.STORE);
         if (open >= limits.total() && !tryEvictOldestPending()) {
             return false;
         }
-        Connection connection = new Connection(channel);
+        Connection connection = new Connection(channel, needsFirstCall);
         counts[State.PENDING.ordinal()]++;
         pending.add(connection);
         byEndpoints.put(connection.endpoints, connection);
@@ -238,11 +258,13 @@ final class ConnectionLimiter {
     private final class Connection extends ChannelInboundHandlerAdapter {
         private final Channel channel;
         private final Endpoints endpoints;
+        private final boolean needsFirstCall;
         private final long acceptedNanos = nanoClock.getAsLong();
         private volatile State state = State.PENDING; // written under the limiter's lock
         private volatile @Nullable ChannelHandlerContext context; // null until it has an event loop
 
-        Connection(Channel channel) {
+        Connection(Channel channel, boolean needsFirstCall) {
+            this.needsFirstCall = needsFirstCall;
             this.channel = channel;
             this.endpoints = new Endpoints(channel.localAddress(), channel.remoteAddress());
         }
@@ -254,6 +276,9 @@ final class ConnectionLimiter {
         @Override
         public void handlerAdded(ChannelHandlerContext added) {
             context = added;
+            if (!needsFirstCall) {
+                return;
+            }
             Future<?> timeout =
                     added.executor()
                             .schedule(
@@ -267,15 +292,17 @@ final class ConnectionLimiter {
     /** Counts or closes each socket before it accepts the next, so a burst cannot overshoot. */
     private final class ListenChannel extends NioServerSocketChannel {
         private final Consumer<Channel> onAccepted;
+        private final boolean needsFirstCall;
 
-        ListenChannel(Consumer<Channel> onAccepted) {
+        ListenChannel(Consumer<Channel> onAccepted, boolean needsFirstCall) {
+            this.needsFirstCall = needsFirstCall;
             this.onAccepted = onAccepted;
         }
 
         @Override
         protected int doReadMessages(List<Object> accepted) throws Exception {
             int count = super.doReadMessages(accepted); // accepts at most one socket
-            if (count > 0 && !tryAccept((Channel) accepted.getLast())) {
+            if (count > 0 && !tryAccept((Channel) accepted.getLast(), needsFirstCall)) {
                 Channel excess = (Channel) accepted.removeLast();
                 onRejected(excess.remoteAddress());
                 excess.unsafe().closeForcibly();
@@ -308,7 +335,8 @@ final class ConnectionLimiter {
             Connection connection = call.getAttributes().get(CONNECTION);
             if (connection == null
                     || connection.isAdmitted()
-                    || (isIdentified() && tryAdmit(connection, isFromStore(headers)))
+                    || !isIdentified() // the method is public
+                    || tryAdmit(connection, isFromStore(headers))
                     || HealthGrpc.SERVICE_NAME.equals(
                             call.getMethodDescriptor().getServiceName())) {
                 return next.startCall(call, headers);

@@ -2,6 +2,7 @@ package io.flaredb.rpc;
 
 import com.google.protobuf.Message;
 import io.grpc.BindableService;
+import io.grpc.KnownLength;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor.Marshaller;
 import io.grpc.ServerCall;
@@ -11,6 +12,7 @@ import io.grpc.ServerServiceDefinition;
 import io.grpc.ServiceDescriptor;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Objects;
@@ -36,6 +38,9 @@ final class DecodingCallHandler<Q, R> implements ServerCallHandler<InputStream, 
                     return message;
                 }
             };
+
+    /** Bounds the work that a few compressed KiB cause on an event loop. */
+    private static final int MAX_DECOMPRESSED_BYTES = 2 << 20;
 
     private final ServerCallHandler<Q, R> handler;
     private final BoundedDecoder<Message> decoder;
@@ -78,13 +83,25 @@ final class DecodingCallHandler<Q, R> implements ServerCallHandler<InputStream, 
     }
 
     @SuppressWarnings("unchecked") // the decoder was created for the method's request type
-    private Q decode(InputStream message) throws IOException {
+    private Q decode(InputStream received) throws IOException {
+        InputStream message = received instanceof KnownLength ? received : decompress(received);
         if (message.available() > maxBytes) {
             throw new IOException(
                     "the message is %d bytes; the maximum is %d"
                             .formatted(message.available(), maxBytes));
         }
         return (Q) decoder.decode(message, InboundMemoryLimiter::admitDecodedFields);
+    }
+
+    private InputStream decompress(InputStream compressed) throws IOException {
+        int limit = Math.min(maxBytes, MAX_DECOMPRESSED_BYTES);
+        byte[] message = compressed.readNBytes(limit + 1);
+        if (message.length > limit) {
+            throw new IOException(
+                    "the compressed message expands to more than %d bytes".formatted(limit));
+        }
+        InboundMemoryLimiter.admitDecodedBytes(message.length);
+        return new ByteArrayInputStream(message);
     }
 
     /** Runs on the connection's event loop. */

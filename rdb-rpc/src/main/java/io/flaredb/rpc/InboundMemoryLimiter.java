@@ -87,7 +87,11 @@ final class InboundMemoryLimiter extends ServerStreamTracer.Factory implements S
      * @throws StatusRuntimeException if they exceed the limit
      */
     static void admitDecodedFields(int fields) {
-        long decodedBytes = (long) fields * DECODED_FIELD_BYTES;
+        admitDecodedBytes((long) fields * DECODED_FIELD_BYTES);
+    }
+
+    /** Like {@link #admitDecodedFields}, for the size to which a request has expanded. */
+    static void admitDecodedBytes(long decodedBytes) {
         RequestTracer request = decodedBytes > UNCOUNTED_BYTES ? TRACER.get() : null;
         if (request != null && request.isUnary) {
             try {

@@ -30,6 +30,7 @@ import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -56,7 +57,7 @@ public final class RpcServer implements AutoCloseable {
     private static final int MAX_METADATA_BYTES = 8 * 1024;
 
     /** The maximum size of a health or reflection request, which the response may repeat. */
-    private static final int MAX_BUILT_IN_MESSAGE_BYTES = 4 * 1024;
+    static final int MAX_BUILT_IN_MESSAGE_BYTES = 4 * 1024;
 
     private static final Logger LOG = LoggerFactory.getLogger(RpcServer.class);
 
@@ -67,7 +68,7 @@ public final class RpcServer implements AutoCloseable {
     private static final Duration MIN_CLIENT_KEEPALIVE = Duration.ofSeconds(5);
 
     /** A connection that has not completed the HTTP/2 handshake within this time is closed. */
-    private static final Duration HANDSHAKE_TIMEOUT = Duration.ofSeconds(10);
+    static final Duration HANDSHAKE_TIMEOUT = Duration.ofSeconds(10);
 
     /**
      * The keepalive interval and timeout. The server pings a client that has been idle for this
@@ -98,6 +99,8 @@ public final class RpcServer implements AutoCloseable {
     private final HostAndPort address;
     private final Duration grace;
     private final EventLoops loops;
+    private final ServerEnvironment environment;
+    private final @Nullable TlsConnectionGuard tls;
     private final AccessControl access;
     private final AtomicBoolean stopping = new AtomicBoolean();
 
@@ -109,7 +112,8 @@ public final class RpcServer implements AutoCloseable {
             InboundMemoryLimiter internalMemory,
             InboundMemoryLimiter clientMemory,
             ConnectionLimiter connections,
-            AccessControl access,
+            ServerEnvironment environment,
+            @Nullable TlsConnectionGuard tls,
             HostAndPort address,
             Duration grace,
             EventLoops loops) {
@@ -120,7 +124,9 @@ public final class RpcServer implements AutoCloseable {
         this.clientMemory = clientMemory;
         this.connections = connections;
         this.health = health;
-        this.access = access;
+        this.environment = environment;
+        this.tls = tls;
+        this.access = environment.accessControl();
         long intervalMillis = HealthReporter.UPDATE_INTERVAL.toMillis();
         this.periodicChecks =
                 loops.group()
@@ -208,29 +214,18 @@ public final class RpcServer implements AutoCloseable {
             EventLoops loops,
             Duration keepAlive,
             long maxInFlightBytes) {
-        InetSocketAddress socketAddress = address.resolve();
-        if (socketAddress.isUnresolved()) {
-            throw new CannotListenException(address, "unknown host");
-        }
         AccessControl access = environment.accessControl();
         HealthReporter health = new HealthReporter(environment.clock()::nanoTime);
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
         TlsConnectionGuard tls = TlsConnectionGuard.of(environment);
         NettyServerBuilder builder =
-                NettyServerBuilder.forAddress(
-                                socketAddress,
-                                tls == null ? environment.serverCredentials() : tls.credentials())
-                        .bossEventLoopGroup(loops.group())
-                        .workerEventLoopGroup(loops.group())
-                        .directExecutor()
-                        .maxInboundMessageSize(MAX_INBOUND_MESSAGE_BYTES)
-                        .maxInboundMetadataSize(MAX_METADATA_BYTES)
+                newBuilder(
+                                address,
+                                tls == null ? environment.serverCredentials() : tls.credentials(),
+                                loops,
+                                keepAlive)
                         .decompressorRegistry(NO_DECOMPRESSORS)
-                        .keepAliveTime(keepAlive.toMillis(), TimeUnit.MILLISECONDS)
-                        .keepAliveTimeout(keepAlive.toMillis(), TimeUnit.MILLISECONDS)
-                        .permitKeepAliveTime(MIN_CLIENT_KEEPALIVE.toMillis(), TimeUnit.MILLISECONDS)
-                        .permitKeepAliveWithoutCalls(true)
                         .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                         .fallbackHandlerRegistry(internalServices);
         InboundMemoryLimiter clientMemory = new InboundMemoryLimiter(maxInFlightBytes);
@@ -264,7 +259,9 @@ public final class RpcServer implements AutoCloseable {
                         keepAlive,
                         environment.clock().monotonicClock(),
                         access.isEnabled());
-        connections.install(builder, tls == null ? _ -> {} : tls::add);
+        builder.channelFactory(connections.listenChannels(tls == null ? _ -> {} : tls::add, true))
+                .addTransportFilter(connections.lookup())
+                .intercept(connections.admission());
         if (access.isEnabled()) {
             // The last interceptor runs first.
             builder.addTransportFilter(PeerCertificate.reader(access))
@@ -294,10 +291,33 @@ public final class RpcServer implements AutoCloseable {
                 internalMemory,
                 clientMemory,
                 connections,
-                access,
+                environment,
+                tls,
                 address.withPort(server.getPort()),
                 grace,
                 loops);
+    }
+
+    /** Returns a builder with the settings that all ports have in common. */
+    static NettyServerBuilder newBuilder(
+            HostAndPort address,
+            ServerCredentials credentials,
+            EventLoops loops,
+            Duration keepAlive) {
+        InetSocketAddress socketAddress = address.resolve();
+        if (socketAddress.isUnresolved()) {
+            throw new CannotListenException(address, "unknown host");
+        }
+        return NettyServerBuilder.forAddress(socketAddress, credentials)
+                .bossEventLoopGroup(loops.group())
+                .workerEventLoopGroup(loops.group())
+                .directExecutor()
+                .maxInboundMessageSize(MAX_INBOUND_MESSAGE_BYTES)
+                .maxInboundMetadataSize(MAX_METADATA_BYTES)
+                .keepAliveTime(keepAlive.toMillis(), TimeUnit.MILLISECONDS)
+                .keepAliveTimeout(keepAlive.toMillis(), TimeUnit.MILLISECONDS)
+                .permitKeepAliveTime(MIN_CLIENT_KEEPALIVE.toMillis(), TimeUnit.MILLISECONDS)
+                .permitKeepAliveWithoutCalls(true);
     }
 
     /** Adds request decoding to a service, and the access checks that need decoded requests. */
@@ -346,6 +366,26 @@ public final class RpcServer implements AutoCloseable {
 
     public AuditLog audit() {
         return access.audit();
+    }
+
+    public EventLoops loops() {
+        return loops;
+    }
+
+    ServerEnvironment environment() {
+        return environment;
+    }
+
+    @Nullable TlsConnectionGuard tls() {
+        return tls;
+    }
+
+    ConnectionLimiter connections() {
+        return connections;
+    }
+
+    InboundMemoryLimiter clientMemory() {
+        return clientMemory;
     }
 
     /** Returns the event loop on which the calling handler runs. */
@@ -404,6 +444,11 @@ public final class RpcServer implements AutoCloseable {
     public void close() {
         stopAccepting();
         internalStreams.closeAll();
+        awaitTermination(server, grace);
+        loops.close();
+    }
+
+    static void awaitTermination(Server server, Duration grace) {
         try {
             if (!server.awaitTermination(grace.toNanos(), TimeUnit.NANOSECONDS)) {
                 LOG.warn(
@@ -417,6 +462,5 @@ public final class RpcServer implements AutoCloseable {
             server.shutdownNow();
             Thread.currentThread().interrupt();
         }
-        loops.close();
     }
 }

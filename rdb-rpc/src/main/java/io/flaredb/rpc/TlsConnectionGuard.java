@@ -16,6 +16,10 @@ import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolConfig;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolConfig.SelectedListenerFailureBehavior;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolConfig.SelectorFailureBehavior;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolNames;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ClientAuth;
 import io.grpc.netty.shaded.io.netty.handler.ssl.DelegatingSslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.OpenSslCertificateException;
@@ -65,6 +69,7 @@ final class TlsConnectionGuard {
     private static final byte TLS_HANDSHAKE_RECORD = 0x16;
 
     private final TlsFiles files;
+    private final TlsServerCredentials source;
     private final ServerCredentials credentials;
     private final AuditLog audit;
     private final Set<Peer> peers = ConcurrentHashMap.newKeySet();
@@ -72,7 +77,10 @@ final class TlsConnectionGuard {
 
     private TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
         this.files = files;
-        this.credentials = NettySslContextServerCredentials.create(serverContext(credentials));
+        this.source = credentials;
+        this.credentials =
+                NettySslContextServerCredentials.create(
+                        serverContext(credentials, ApplicationProtocolNames.HTTP_2));
         this.audit = audit;
     }
 
@@ -93,10 +101,19 @@ final class TlsConnectionGuard {
     }
 
     /**
+     * Returns a context for a port that serves gRPC and HTTP/1.1. It prefers the latter, because
+     * gRPC clients offer only HTTP/2, and other clients offer both.
+     */
+    SslContext newContextWithHttp1() {
+        return serverContext(
+                source, ApplicationProtocolNames.HTTP_1_1, ApplicationProtocolNames.HTTP_2);
+    }
+
+    /**
      * Returns a context without session resumption, for which gRPC has no option. A resumed session
      * would keep the certificates of its first handshake, even after a rotation.
      */
-    static SslContext serverContext(TlsServerCredentials tls) {
+    static SslContext serverContext(TlsServerCredentials tls, String... protocols) {
         SslContext context;
         try {
             context =
@@ -109,6 +126,12 @@ final class TlsConnectionGuard {
                                             (X509TrustManager)
                                                     Objects.requireNonNull(tls.getTrustManagers())
                                                             .getFirst()))
+                            .applicationProtocolConfig(
+                                    new ApplicationProtocolConfig(
+                                            ApplicationProtocolConfig.Protocol.ALPN,
+                                            SelectorFailureBehavior.NO_ADVERTISE,
+                                            SelectedListenerFailureBehavior.ACCEPT,
+                                            protocols))
                             .clientAuth(ClientAuth.OPTIONAL)
                             .protocols("TLSv1.3", "TLSv1.2")
                             .sessionTimeout(1) // for the JDK's TLS, on platforms without BoringSSL

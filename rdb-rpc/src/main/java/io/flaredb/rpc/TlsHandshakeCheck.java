@@ -91,7 +91,8 @@ public final class TlsHandshakeCheck implements Consumer<TlsMaterial> {
     }
 
     private static SSLEngine grpcServer(TlsFiles files) {
-        return TlsConnectionGuard.serverContext((TlsServerCredentials) files.serverCredentials())
+        return TlsConnectionGuard.serverContext(
+                        (TlsServerCredentials) files.serverCredentials(), "h2")
                 .newEngine(ALLOCATOR);
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.cli.daemon;
 
+import com.google.common.collect.Streams;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.logging.LogOptions;
@@ -20,6 +21,7 @@ import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.poll.BusyPoll;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.stream.Stream;
@@ -204,10 +206,16 @@ public abstract class DaemonCommand implements Callable<Integer> {
     /** Returns the addresses of the gRPC servers that this command starts. */
     protected abstract List<ServerAddress> addresses();
 
+    /** Returns the listen addresses of the further ports of those servers. */
+    protected Collection<HostAndPort> secondaryAddresses() {
+        return List.of();
+    }
+
     private void checkSecurity(List<ServerAddress> addresses) {
         security.check(
-                Stream.concat(
+                Streams.concat(
                                 addresses.stream().map(ServerAddress::listen),
+                                secondaryAddresses().stream(),
                                 Stream.ofNullable(http.address()))
                         .toList(),
                 addresses.stream().map(ServerAddress::advertised).toList());

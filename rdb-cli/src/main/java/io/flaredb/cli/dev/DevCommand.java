@@ -29,6 +29,7 @@ import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -112,6 +113,11 @@ public final class DevCommand extends DaemonCommand {
 
         return daemon.run(
                 environment, () -> startProcesses(environment, addresses, directory, daemon));
+    }
+
+    @Override
+    protected Collection<HostAndPort> secondaryAddresses() {
+        return etcd.parse().values();
     }
 
     @Override

@@ -24,6 +24,7 @@ import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
+import java.util.Collection;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -83,6 +84,11 @@ public final class NodeCommand extends DaemonCommand {
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
         List<HostAndPort> joinList = parseJoinList(join);
         return daemon.run(environment, () -> start(address, joinList, daemon));
+    }
+
+    @Override
+    protected Collection<HostAndPort> secondaryAddresses() {
+        return etcd.parse().values();
     }
 
     @Override

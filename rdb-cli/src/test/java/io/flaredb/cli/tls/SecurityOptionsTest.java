@@ -56,6 +56,8 @@ class SecurityOptionsTest {
                 "server --addr 192.0.2.1:0",
                 "server --http-addr 0.0.0.0:0",
                 "dev --pd-addr 0.0.0.0:0",
+                "dev --etcd-addr 0.0.0.0:0",
+                "node --join a:1 --etcd-addr 0.0.0.0:0",
                 "dev --nodes 2 --pd-addr 127.0.0.1:0 --addr 192.0.2.1:0"
             })
     void doesNotListenOnANetworkWithoutTls(String command) {

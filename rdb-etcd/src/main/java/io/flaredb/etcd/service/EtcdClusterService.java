@@ -8,7 +8,7 @@ import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
-import io.flaredb.server.placement.ServiceDirectory.Provider;
+import io.flaredb.server.placement.ServiceDirectory.Offer;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
@@ -69,28 +69,28 @@ public final class EtcdClusterService implements BindableService {
     private CompletableFuture<MemberListResponse> list(
             MemberListRequest request, RequestContext context) {
         boolean isTrusted = !hasTls || context.caller().kind() != CallerIdentity.Kind.ANONYMOUS;
-        Map<Long, Provider> providers = new TreeMap<>();
+        Map<Long, Offer> offers = new TreeMap<>();
         if (isTrusted) {
             store.node()
                     .services()
-                    .providersOf(serviceName)
-                    .forEach(each -> providers.put(each.storeId(), each));
+                    .offersOf(serviceName)
+                    .forEach(each -> offers.put(each.storeId(), each));
         }
         ResponseHeader header = keySpace.header(0);
         String ownUrl = store.node().services().ownUrls().get(serviceName);
         if (ownUrl != null) {
             long self = header.getMemberId();
-            providers.put(self, new Provider(self, store.address().toString(), ownUrl));
+            offers.put(self, new Offer(self, store.address().toString(), ownUrl));
         }
         var response = MemberListResponse.newBuilder().setHeader(header);
-        for (Provider provider : providers.values()) {
+        for (Offer offer : offers.values()) {
             Member.Builder member =
                     response.addMembersBuilder()
-                            .setID(provider.storeId())
-                            .setName("store-" + Long.toUnsignedString(provider.storeId()))
-                            .addClientURLs(provider.url());
+                            .setID(offer.storeId())
+                            .setName("store-" + Long.toUnsignedString(offer.storeId()))
+                            .addClientURLs(offer.url());
             if (isTrusted) {
-                member.addPeerURLs(urlOf(provider.storeAddress()));
+                member.addPeerURLs(urlOf(offer.storeAddress()));
             }
         }
         return CompletableFuture.completedFuture(response.build());

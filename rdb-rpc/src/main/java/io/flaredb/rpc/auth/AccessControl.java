@@ -8,6 +8,7 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.rpc.auth.CallerIdentity.Kind;
 import io.flaredb.rpc.auth.PolicyIndex.UserToken;
 import io.flaredb.rpc.monitor.ClusterClock;
+import io.grpc.Attributes;
 import io.grpc.Status;
 import io.grpc.StatusException;
 import java.security.cert.X509Certificate;
@@ -127,6 +128,22 @@ public final class AccessControl {
                         authorization);
         var _ = privilegesOf(caller);
         return caller;
+    }
+
+    /**
+     * Finds the identity that a call's token or connection names. {@link #privilegesOf} must still
+     * accept it.
+     */
+    public CallerIdentity identifyCall(Attributes transport, @Nullable String authorization)
+            throws StatusException {
+        PeerCertificate peer = transport.get(PeerCertificate.ATTRIBUTE);
+        if (peer != null && peer.hasExpiredSinceHandshake()) {
+            throw Status.UNAVAILABLE
+                    .withDescription(
+                            "the client certificate of this connection has expired; reconnect")
+                    .asException();
+        }
+        return identify(peer, authorization);
     }
 
     /** Finds the identity that credentials name. {@link #privilegesOf} must still accept it. */

@@ -2,7 +2,6 @@ package io.flaredb.rpc.auth;
 
 import io.flaredb.net.connect.UserBinding;
 import io.flaredb.rpc.auth.CallerIdentity.Kind;
-import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Contexts;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
@@ -45,7 +44,9 @@ public final class AccessInterceptor implements ServerInterceptor {
         String boundUser = UserBinding.userIn(headers);
         CallerIdentity caller = CallerIdentity.ANONYMOUS.from(address);
         try {
-            caller = identify(call.getAttributes(), headers).from(address);
+            caller =
+                    access.identifyCall(call.getAttributes(), headers.get(AUTHORIZATION))
+                            .from(address);
             caller =
                     access.onBehalfOf(
                             caller,
@@ -89,18 +90,6 @@ public final class AccessInterceptor implements ServerInterceptor {
                 super.sendHeaders(headers);
             }
         };
-    }
-
-    private CallerIdentity identify(Attributes transport, Metadata headers) throws StatusException {
-        PeerCertificate peer = transport.get(PeerCertificate.ATTRIBUTE);
-        if (peer != null && peer.hasExpiredSinceHandshake()) {
-            throw Status.UNAVAILABLE
-                    .withDescription(
-                            "the client certificate of this connection has expired; reconnect")
-                    .asException();
-        }
-
-        return access.identify(peer, headers.get(AUTHORIZATION));
     }
 
     /** Checks a caller against a method's rule under the current policy. */

@@ -37,8 +37,12 @@ public final class CallRejector extends ServerStreamTracer {
     private CallRejector() {}
 
     /** Rejects the current call, and returns its listener. */
-    static <Q> ServerCall.Listener<Q> reject(ServerCall<Q, ?> call, Status status) {
+    public static <Q> ServerCall.Listener<Q> reject(ServerCall<Q, ?> call, Status status) {
         CallRejector rejector = CURRENT.get();
+        if (rejector == null) { // the call does not use HTTP/2
+            call.close(status, new Metadata());
+            return new ServerCall.Listener<>() {};
+        }
         rejector.rejected = call;
         rejector.status = status;
         if (call.getMethodDescriptor().getType().clientSendsOneMessage()) {

@@ -50,6 +50,11 @@ public record CallerIdentity(
         return CONTEXT_KEY.get();
     }
 
+    /** Returns a context in which this is the {@link #current} caller. */
+    public Context attachTo(Context context) {
+        return context.withValue(CONTEXT_KEY, this);
+    }
+
     /** Returns the identity of a user who has presented a client certificate. */
     public static CallerIdentity user(String name) {
         return new CallerIdentity(Kind.USER, name, "", false, null);

@@ -12,6 +12,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,6 +35,12 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         return new CallTracer();
     }
 
+    /** Starts to time a call that uses another transport. The result receives its status. */
+    public Consumer<Status> start(MethodDescriptor<?, ?> method) {
+        long startNanos = registry.config().clock().monotonicTime();
+        return status -> record(method, startNanos, status);
+    }
+
     private final class CallTracer extends ServerStreamTracer {
         private final long startNanos = registry.config().clock().monotonicTime();
         private volatile @Nullable MethodDescriptor<?, ?> method; // null unless the server has it
@@ -46,28 +53,31 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         @Override
         public void streamClosed(Status status) {
             MethodDescriptor<?, ?> called = method;
-            if (called == null) {
-                return;
+            if (called != null) {
+                record(called, startNanos, status);
             }
-            if (called.getType() == MethodDescriptor.MethodType.UNARY) {
-                unaryCalls
-                        .computeIfAbsent(
-                                new Series(called.getFullMethodName(), status.getCode()),
-                                series ->
-                                        Timer.builder("flaredb.rpc.duration")
-                                                .description("Unary gRPC calls")
-                                                .tags(tags(called, series.code()))
-                                                .register(registry))
-                        .record(
-                                registry.config().clock().monotonicTime() - startNanos,
-                                TimeUnit.NANOSECONDS);
-            } else {
-                Counter.builder("flaredb.rpc.streams.closed")
-                        .description("gRPC streams that have ended")
-                        .tags(tags(called, status.getCode()))
-                        .register(registry)
-                        .increment();
-            }
+        }
+    }
+
+    private void record(MethodDescriptor<?, ?> called, long startNanos, Status status) {
+        if (called.getType() == MethodDescriptor.MethodType.UNARY) {
+            unaryCalls
+                    .computeIfAbsent(
+                            new Series(called.getFullMethodName(), status.getCode()),
+                            series ->
+                                    Timer.builder("flaredb.rpc.duration")
+                                            .description("Unary gRPC calls")
+                                            .tags(tags(called, series.code()))
+                                            .register(registry))
+                    .record(
+                            registry.config().clock().monotonicTime() - startNanos,
+                            TimeUnit.NANOSECONDS);
+        } else {
+            Counter.builder("flaredb.rpc.streams.closed")
+                    .description("gRPC streams that have ended")
+                    .tags(tags(called, status.getCode()))
+                    .register(registry)
+                    .increment();
         }
     }
 

@@ -15,11 +15,11 @@ public final class ServiceDirectory {
     private static final int MAX_SERVICES = 64;
 
     /**
-     * A store that offers a service.
+     * A store's URL for a service.
      *
      * @param storeAddress the advertised address of the store's own port
      */
-    public record Provider(long storeId, String storeAddress, String url) {}
+    public record Offer(long storeId, String storeAddress, String url) {}
 
     private final Map<String, String> ownUrls = new ConcurrentHashMap<>();
     private final Runnable triggerHeartbeat;
@@ -55,17 +55,17 @@ public final class ServiceDirectory {
     }
 
     /**
-     * Returns the providers of a service as of the last heartbeat. They include stores that are
+     * Returns the offers of a service as of the last heartbeat. They include stores that are
      * down, but none that has been decommissioned, replaced or removed.
      */
-    public List<Provider> providersOf(String service) {
+    public List<Offer> offersOf(String service) {
         return stores.stream()
                 .filter(each ->
                         each.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED
                                 && !each.getStore().getAddress().isEmpty()
                                 && each.getStats().containsServiceUrls(service))
                 .map(each ->
-                        new Provider(
+                        new Offer(
                                 each.getStore().getId(),
                                 each.getStore().getAddress(),
                                 each.getStats().getServiceUrlsOrThrow(service)))

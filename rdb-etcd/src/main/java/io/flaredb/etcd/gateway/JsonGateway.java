@@ -1,0 +1,143 @@
+package io.flaredb.etcd.gateway;
+
+import com.google.common.base.CharMatcher;
+import io.flaredb.etcd.gateway.GatewayConnection.Exchange;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.rpc.SecondaryPort;
+import io.flaredb.rpc.http.HttpReply;
+import io.flaredb.rpc.monitor.RpcMetrics;
+import io.grpc.Attributes;
+import io.grpc.BindableService;
+import io.grpc.Metadata;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.ServerMethodDefinition;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandler;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpHeaderNames;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpMethod;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpRequest;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpResponseStatus;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpServerCodec;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpServerExpectContinueHandler;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.QueryStringDecoder;
+import io.grpc.netty.shaded.io.netty.handler.timeout.WriteTimeoutHandler;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+
+/** Serves etcd's gRPC services as JSON over HTTP/1, and its probes. Thread-safe. */
+public final class JsonGateway implements SecondaryPort.HttpProtocol {
+    /** The HTTP headers that services receive, and their names in gRPC. */
+    private static final Map<String, Metadata.Key<String>> METADATA =
+            Map.of(
+                    "authorization", key("authorization"),
+                    "grpc-metadata-token", key("token"),
+                    "grpc-metadata-hasleader", key("hasleader"));
+
+    private static final CharMatcher NOT_PRINTABLE = CharMatcher.inRange(' ', '~').negate();
+
+    private final GatewayRoutes routes;
+    private final EtcdProbes probes;
+    private final RpcMetrics metrics;
+    private final GatewayLimits limits;
+    private final AtomicLong totalBodyBytes = new AtomicLong();
+
+    public JsonGateway(
+            List<? extends BindableService> services,
+            KeySpaceClient keySpace,
+            RpcMetrics metrics,
+            GatewayLimits limits) {
+        this.routes = new GatewayRoutes(services);
+        this.probes = new EtcdProbes(keySpace);
+        this.metrics = metrics;
+        this.limits = limits;
+    }
+
+    private static Metadata.Key<String> key(String name) {
+        return Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER);
+    }
+
+    @Override
+    public List<ChannelHandler> handlers(
+            Attributes transport, List<ServerInterceptor> interceptors) {
+        return List.of(
+                new WriteTimeoutHandler(limits.transferTimeout().toNanos(), TimeUnit.NANOSECONDS),
+                new HttpServerCodec(),
+                new HttpServerExpectContinueHandler(),
+                new GatewayConnection(
+                        limits,
+                        totalBodyBytes,
+                        exchange -> route(exchange, transport, interceptors)));
+    }
+
+    private void route(
+            Exchange exchange, Attributes transport, List<ServerInterceptor> interceptors) {
+        HttpRequest request = exchange.request();
+        HttpResponder responder = exchange.responder();
+        QueryStringDecoder target = new QueryStringDecoder(request.uri());
+        String path = target.rawPath();
+        ServerMethodDefinition<?, ?> method = routes.find(path);
+        if (EtcdProbes.PATHS.contains(path)) {
+            probe(exchange, target);
+        } else if (!GatewayRoutes.isApiPath(path)) {
+            reply(responder, new HttpReply(404, HttpResponder.TEXT, "404 page not found\n"));
+        } else if (method == null) {
+            responder.fail(Status.NOT_FOUND.withDescription("Not Found"));
+        } else if (!request.method().equals(HttpMethod.POST)) {
+            responder.fail(Status.UNIMPLEMENTED.withDescription("Method Not Allowed"));
+        } else if (request.headers().contains(HttpHeaderNames.ORIGIN)) {
+            // Otherwise any website could make its visitors' browsers change keys on loopback.
+            responder.fail(
+                    Status.PERMISSION_DENIED.withDescription(
+                            "flaredb: requests from web pages are rejected; remove the Origin header"));
+        } else {
+            call(method, exchange, transport, interceptors);
+        }
+    }
+
+    private void probe(Exchange exchange, QueryStringDecoder target) {
+        HttpResponder responder = exchange.responder();
+        if (exchange.request().method().equals(HttpMethod.GET)) {
+            var _ =
+                    probes.get(target.rawPath(), target.parameters())
+                            .thenAcceptAsync(reply -> reply(responder, reply), responder.loop());
+        } else {
+            reply(responder, new HttpReply(405, HttpResponder.TEXT, "Method Not Allowed\n"));
+        }
+    }
+
+    private static void reply(HttpResponder responder, HttpReply reply) {
+        responder.send(
+                HttpResponseStatus.valueOf(reply.status()),
+                reply.contentType(),
+                JsonResponses.utf8(reply.body()));
+    }
+
+    private <Q, R> void call(
+            ServerMethodDefinition<Q, R> method,
+            Exchange exchange,
+            Attributes transport,
+            List<ServerInterceptor> interceptors) {
+        Metadata headers = new Metadata();
+        METADATA.forEach((name, key) -> {
+            String value = exchange.request().headers().get(name);
+            if (value != null) {
+                headers.put(key, NOT_PRINTABLE.replaceFrom(value, '?'));
+            }
+        });
+        ServerCallHandler<Q, R> handler = method.getServerCallHandler();
+        for (ServerInterceptor interceptor : interceptors) {
+            ServerCallHandler<Q, R> next = handler;
+            handler = (call, metadata) -> interceptor.interceptCall(call, metadata, next);
+        }
+        new GatewayCall<>(
+                        method.getMethodDescriptor(),
+                        transport,
+                        exchange.body(),
+                        exchange.responder(),
+                        metrics.start(method.getMethodDescriptor()))
+                .start(handler, headers);
+    }
+}

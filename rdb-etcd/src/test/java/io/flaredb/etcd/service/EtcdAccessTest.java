@@ -1,0 +1,319 @@
+package io.flaredb.etcd.service;
+
+import static com.google.protobuf.ByteString.copyFromUtf8;
+import static io.flaredb.etcd.EtcdRequests.delete;
+import static io.flaredb.etcd.EtcdRequests.get;
+import static io.flaredb.etcd.EtcdRequests.put;
+import static io.flaredb.etcd.EtcdRequests.range;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.auth.IssuedToken;
+import io.flaredb.client.auth.Permission;
+import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.proto.AlarmRequest;
+import io.flaredb.etcd.proto.AlarmType;
+import io.flaredb.etcd.proto.AuthGrpc;
+import io.flaredb.etcd.proto.AuthStatusRequest;
+import io.flaredb.etcd.proto.AuthenticateRequest;
+import io.flaredb.etcd.proto.ClusterGrpc;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.Compare;
+import io.flaredb.etcd.proto.HashKVRequest;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseLeasesRequest;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.MaintenanceGrpc;
+import io.flaredb.etcd.proto.MemberListRequest;
+import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.StatusRequest;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreServer;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.testcerts.TestCertificates;
+import io.grpc.Channel;
+import io.grpc.ChannelCredentials;
+import io.grpc.ClientInterceptors;
+import io.grpc.Grpc;
+import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.stub.MetadataUtils;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpRequest.BodyPublishers;
+import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Tests a cluster with TLS. Its second store has no replica, so it forwards every request. */
+@Timeout(120)
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SuppressWarnings("NullAway.Init")
+class EtcdAccessTest {
+    private static final String AUTH_FAILED =
+            "INVALID_ARGUMENT: etcdserver: authentication failed, invalid user ID or password";
+
+    private final List<ManagedChannel> channels = new ArrayList<>();
+    private TestCertificates ca;
+    private TestKeySpace space;
+    private StoreServer forwardingStore;
+    private EtcdServer forwarding;
+    private FlareDb admin;
+
+    @BeforeAll
+    void start(@TempDir Path directory) {
+        ca = new TestCertificates(directory);
+        space = new TestKeySpace(directory.resolve("first"), newEnvironment());
+        admin =
+                FlareDb.connect(
+                        space.cluster().pdAddress().toString(),
+                        FlareDbOptions.defaults()
+                                .withCredentials(ca.client("root").channelCredentials()));
+        admin.cluster().pauseScheduler("balance-replicas");
+        admin.auth().createRole("app");
+        admin.auth().grant("app", Permission.READ, Bytes.utf8("app/"));
+        admin.auth().grant("app", Permission.WRITE, Bytes.utf8("app/"));
+        admin.auth().grant("app", Permission.WRITE, Bytes.utf8("inbox/"));
+        admin.auth().createUser("alice", "app");
+        admin.auth().createUser("bob", "app");
+        HostAndPort anyPort = new HostAndPort("127.0.0.1", 0);
+        forwardingStore =
+                StoreServer.start(
+                        directory.resolve("second"),
+                        anyPort,
+                        List.of(space.cluster().pdAddress()),
+                        StoreOptions.defaults()
+                                .withEnvironment(newEnvironment())
+                                .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
+                                .withInitialRegions(new InitialRegions(1, List.of())),
+                        _ -> {});
+        forwarding = EtcdServer.start(forwardingStore, EtcdServer.DEFAULT_NAME, anyPort);
+    }
+
+    private ServerEnvironment newEnvironment() {
+        return ServerEnvironment.DEFAULT.withCredentials(
+                ca.node().serverCredentials(), ca.node().channelCredentials());
+    }
+
+    @AfterAll
+    void stop() {
+        channels.forEach(ManagedChannel::shutdownNow);
+        admin.close();
+        forwarding.close();
+        forwardingStore.close();
+        space.close();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void rolesLimitEveryPartOfARequest(boolean forwarded) {
+        Channel alice = connect(forwarded, ca.client("alice").channelCredentials());
+        var kv = KVGrpc.newBlockingStub(alice);
+        var allowed = RequestOp.newBuilder().setRequestPut(put("app/a", "1"));
+        var forbidden = RequestOp.newBuilder().setRequestRange(get("other"));
+
+        kv.txn(TxnRequest.newBuilder().addSuccess(allowed).build());
+        kv.put(put("inbox/a", "1").build());
+        assertThat(kv.range(range("app/", "app0").build()).getCount()).isPositive();
+
+        assertDenied(() -> kv.put(put("other", "1").build()));
+        assertDenied(() -> kv.range(range("app/", "b").build()));
+        assertDenied(() -> kv.deleteRange(delete("app/", "\0").build()));
+        assertDenied(() -> kv.put(put("inbox/a", "2").setPrevKv(true).build()));
+        assertDenied(() -> kv.deleteRange(delete("inbox/a", "").setPrevKv(true).build()));
+        assertDenied(() ->
+                kv.txn(TxnRequest.newBuilder().addSuccess(allowed).addFailure(forbidden).build()));
+        assertDenied(() ->
+                kv.txn(
+                        TxnRequest.newBuilder()
+                                .addCompare(Compare.newBuilder().setKey(copyFromUtf8("inbox/a")))
+                                .build()));
+        var nested =
+                RequestOp.newBuilder().setRequestTxn(TxnRequest.newBuilder().addFailure(forbidden));
+        assertDenied(() -> kv.txn(TxnRequest.newBuilder().addSuccess(nested).build()));
+        assertDenied(() -> kv.compact(CompactionRequest.newBuilder().setRevision(1).build()));
+
+        var maintenance = MaintenanceGrpc.newBlockingStub(alice);
+        assertThat(maintenance.status(StatusRequest.getDefaultInstance()).getLeader())
+                .isEqualTo(space.cluster().store().node().identity().storeId());
+        assertDenied(() -> maintenance.hashKV(HashKVRequest.getDefaultInstance()));
+        assertDenied(() ->
+                maintenance.alarm(
+                        AlarmRequest.newBuilder()
+                                .setAction(AlarmRequest.AlarmAction.ACTIVATE)
+                                .setAlarm(AlarmType.NOSPACE)
+                                .build()));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void leaseBelongsToItsUser(boolean forwarded) {
+        var alice =
+                LeaseGrpc.newBlockingStub(
+                        connect(forwarded, ca.client("alice").channelCredentials()));
+        var bob =
+                LeaseGrpc.newBlockingStub(
+                        connect(forwarded, ca.client("bob").channelCredentials()));
+        long id = alice.leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build()).getID();
+        var revoke = LeaseRevokeRequest.newBuilder().setID(id).build();
+
+        assertDenied(() -> bob.leaseRevoke(revoke));
+        assertDenied(() ->
+                bob.leaseTimeToLive(
+                        LeaseTimeToLiveRequest.newBuilder().setID(id).setKeys(true).build()));
+        assertThat(bob.leaseLeases(LeaseLeasesRequest.getDefaultInstance()).getLeasesList())
+                .isEmpty();
+        alice.leaseRevoke(revoke);
+    }
+
+    @Test
+    void tokenFromOneNodeWorksOnAnotherUntilItIsRevoked() {
+        IssuedToken issued = admin.auth().createToken("alice");
+        var auth = AuthGrpc.newBlockingStub(withToken(connect(false, ca.anonymous()), "outdated"));
+        assertThatThrownBy(() -> auth.authenticate(login("bob", issued.token())))
+                .hasMessage(AUTH_FAILED);
+        assertThatThrownBy(() -> auth.authenticate(login("alice", "wrong")))
+                .hasMessage(AUTH_FAILED);
+
+        String token = auth.authenticate(login("alice", issued.token())).getToken();
+        Channel alice = withToken(connect(true, ca.anonymous()), token);
+        var kv = KVGrpc.newBlockingStub(alice);
+        kv.put(put("app/token", "1").build());
+        assertDenied(() -> kv.put(put("other", "1").build()));
+        assertThat(
+                        AuthGrpc.newBlockingStub(alice)
+                                .authStatus(AuthStatusRequest.getDefaultInstance())
+                                .getEnabled())
+                .isTrue();
+
+        admin.auth().revokeToken(issued.info().id());
+
+        assertThatThrownBy(() -> kv.put(put("app/token", "2").build()))
+                .hasMessage("UNAUTHENTICATED: etcdserver: invalid auth token");
+        assertThatThrownBy(() -> auth.authenticate(login("alice", issued.token())))
+                .hasMessage(AUTH_FAILED);
+    }
+
+    @Test
+    void callerWithoutAUserLearnsOnlyTheUrlOfItsNode() {
+        Channel anonymous = connect(true, ca.anonymous());
+        Channel unknown = connect(true, ca.client("mallory").channelCredentials());
+
+        assertThatThrownBy(() ->
+                        MaintenanceGrpc.newBlockingStub(anonymous)
+                                .status(StatusRequest.getDefaultInstance()))
+                .hasMessage("INVALID_ARGUMENT: etcdserver: user name is empty");
+        assertDenied(() -> KVGrpc.newBlockingStub(unknown).range(get("app/a").build()));
+        for (Channel channel : List.of(anonymous, unknown)) {
+            assertThat(
+                            ClusterGrpc.newBlockingStub(channel)
+                                    .memberList(MemberListRequest.getDefaultInstance())
+                                    .getMembersList())
+                    .singleElement()
+                    .satisfies(member -> {
+                        assertThat(member.getClientURLsList())
+                                .containsExactly("https://" + forwarding.address());
+                        assertThat(member.getPeerURLsList()).isEmpty();
+                    });
+        }
+    }
+
+    @Test
+    void portRejectsPlaintextAndUntrustedCertificates() {
+        assertThatThrownBy(() -> space.kv().range(get("app/a").build()))
+                .hasMessageMatching("(?s)(UNAVAILABLE|INTERNAL).*");
+        var foreign = ca.foreign().client("root");
+        Channel channel =
+                connect(
+                        false,
+                        TlsFiles.load(ca.ca(), foreign.cert(), foreign.key()).channelCredentials());
+        assertThatThrownBy(() -> KVGrpc.newBlockingStub(channel).range(get("app/a").build()))
+                .hasMessageMatching("(?s)(UNAVAILABLE.*|.*user name is empty)");
+    }
+
+    @Test
+    void gatewayIdentifiesCallersByCertificateOrToken() throws Exception {
+        String token = admin.auth().createToken("alice").token();
+        String own = "{\"key\":\"YXBwL2o=\"}";
+        String foreign = "{\"key\":\"eA==\"}";
+        try (HttpClient alice =
+                        HttpClient.newBuilder()
+                                .sslContext(ca.client("alice").load().sslContext())
+                                .build();
+                HttpClient anonymous =
+                        HttpClient.newBuilder()
+                                .sslContext(TlsFiles.load(ca.ca()).sslContext())
+                                .build()) {
+            assertThat(post(alice, "kv/put", own, "").statusCode()).isEqualTo(200);
+            assertThat(post(alice, "kv/put", foreign, "").statusCode()).isEqualTo(403);
+            assertThat(post(anonymous, "kv/put", own, "").body())
+                    .contains("etcdserver: user name is empty");
+            assertThat(post(anonymous, "lease/keepalive", "{}", "wrong").statusCode())
+                    .isEqualTo(401);
+
+            String login = "{\"name\":\"alice\",\"password\":\"%s\"}".formatted(token);
+            assertThat(post(anonymous, "auth/authenticate", login, "").body())
+                    .contains("\"token\":\"" + token);
+            assertThat(post(anonymous, "kv/put", own, token).statusCode()).isEqualTo(200);
+            assertThat(post(anonymous, "kv/range", foreign, "Bearer " + token).statusCode())
+                    .isEqualTo(403);
+        }
+    }
+
+    private HttpResponse<String> post(HttpClient client, String path, String body, String token)
+            throws Exception {
+        var request =
+                HttpRequest.newBuilder(
+                                URI.create("https://" + forwarding.address() + "/v3/" + path))
+                        .POST(BodyPublishers.ofString(body));
+        if (!token.isEmpty()) {
+            request.header("Authorization", token);
+        }
+        return client.send(request.build(), BodyHandlers.ofString());
+    }
+
+    private Channel connect(boolean forwarded, ChannelCredentials credentials) {
+        HostAndPort address = forwarded ? forwarding.address() : space.address();
+        channels.add(Grpc.newChannelBuilder(address.toString(), credentials).build());
+        return channels.getLast();
+    }
+
+    private static Channel withToken(Channel channel, String token) {
+        Metadata headers = new Metadata();
+        headers.put(Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER), token);
+        return ClientInterceptors.intercept(
+                channel, MetadataUtils.newAttachHeadersInterceptor(headers));
+    }
+
+    private static AuthenticateRequest login(String name, String password) {
+        return AuthenticateRequest.newBuilder().setName(name).setPassword(password).build();
+    }
+
+    private static void assertDenied(ThrowingCallable call) {
+        assertThatThrownBy(call).hasMessage("PERMISSION_DENIED: etcdserver: permission denied");
+    }
+}
