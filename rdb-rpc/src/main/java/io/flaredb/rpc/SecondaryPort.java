@@ -35,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  * have made no call. Handlers must not block. Thread-safe.
  */
 public final class SecondaryPort implements AutoCloseable {
-    /** Some client libraries answer pings late while the application makes no calls. */
+    /** Some client libraries acknowledge pings late while the application makes no calls. */
     private static final Duration KEEPALIVE = Duration.ofSeconds(30);
 
     /** Creates the handlers for a connection that uses HTTP/1. */

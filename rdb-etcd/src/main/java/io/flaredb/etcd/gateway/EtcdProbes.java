@@ -11,7 +11,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
-/** Answers etcd's requests for its version and health, which need no credentials. Thread-safe. */
+/** Serves etcd's requests for its version and health, which need no credentials. Thread-safe. */
 record EtcdProbes(KeySpaceClient keySpace) {
     static final Set<String> PATHS = Set.of("/version", "/health", "/livez", "/readyz");
 

@@ -32,7 +32,7 @@ final class GatewayConnection extends ChannelDuplexHandler {
 
     private static final int MAX_IGNORED_REQUESTS = 16;
 
-    /** A request that is being received or answered. */
+    /** A request that is being received or executed. */
     record Exchange(HttpRequest request, RequestBody body, HttpResponder responder) {}
 
     private final GatewayLimits limits;

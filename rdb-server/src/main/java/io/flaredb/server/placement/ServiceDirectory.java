@@ -55,8 +55,8 @@ public final class ServiceDirectory {
     }
 
     /**
-     * Returns the offers of a service as of the last heartbeat. They include stores that are
-     * down, but none that has been decommissioned, replaced or removed.
+     * Returns the offers of a service as of the last heartbeat. They include stores that are down,
+     * but none that has been decommissioned, replaced or removed.
      */
     public List<Offer> offersOf(String service) {
         return stores.stream()
