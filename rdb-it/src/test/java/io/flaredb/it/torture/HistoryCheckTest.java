@@ -103,6 +103,7 @@ class HistoryCheckTest {
                         0,
                         0,
                         0,
+                        0,
                         0);
         assertThat(report.summary()).endsWith(" verdict=" + report.verdict());
         return report.verdict();

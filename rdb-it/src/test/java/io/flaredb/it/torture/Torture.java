@@ -6,6 +6,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.it.torture.Recovery.NotRecoveredException;
 import io.flaredb.it.torture.TortureReport.Verdict;
 import io.flaredb.it.torture.cluster.TortureCluster;
+import io.flaredb.it.torture.etcd.EtcdWorkload;
 import io.flaredb.it.torture.nemesis.FaultPlan;
 import io.flaredb.it.torture.nemesis.FaultType;
 import io.flaredb.it.torture.nemesis.RangeChanger;
@@ -201,6 +202,12 @@ public final class Torture {
                             timestampClients(cluster), options.seed(), stats, problems);
             PlainGrpcWorkload plainGrpc =
                     new PlainGrpcWorkload(options, cluster.openChannels(), problems);
+            EtcdWorkload etcd =
+                    new EtcdWorkload(
+                            options,
+                            cluster.openEtcdChannels(false),
+                            cluster.openEtcdChannels(true),
+                            problems);
             FaultPlan plan = new FaultPlan(options.seed(), options.faults());
             AvailabilityAudit availability =
                     new AvailabilityAudit(
@@ -224,6 +231,7 @@ public final class Torture {
             rangeChanger.stop();
             timestamps.stop();
             long forwardedWrites = plainGrpc.stop();
+            etcd.stop();
             workload.stop();
             staticData.stop();
             transactions.stop();
@@ -247,6 +255,7 @@ public final class Torture {
             }
             CoordinationWorkload.Coverage coverage =
                     coordination.check(reader, !unrecovered, timeline.earlyTrims());
+            long etcdRevisions = etcd.check(!unrecovered);
             recovery.checkExits();
             cluster.stop();
             Duration checkTime = options.duration().dividedBy(2);
@@ -270,7 +279,8 @@ public final class Torture {
                             countLogLines(options.report(), STEP_STARTED),
                             rangeChanger.splits(),
                             rangeChanger.merges(),
-                            forwardedWrites);
+                            forwardedWrites,
+                            etcdRevisions);
             report.write();
             if (report.verdict() == Verdict.HOLDS) {
                 cluster.discardData();

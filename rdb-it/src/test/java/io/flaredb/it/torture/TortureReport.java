@@ -28,7 +28,8 @@ record TortureReport(
         long steps,
         long splits,
         long merges,
-        long forwardedWrites) {
+        long forwardedWrites,
+        long etcdRevisions) {
     /** The overall verdict. */
     enum Verdict {
         /** All checks passed. */
@@ -57,7 +58,7 @@ record TortureReport(
                         + " resolved=%d"
                         + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d splits=%d merges=%d keys=%d range-deletes=%d"
                         + " watch-events=%d resyncs=%d expirations=%d locks=%d fenced-writes=%d"
-                        + " transactions=%d transfers=%d audits=%d forwarded-writes=%d"
+                        + " transactions=%d transfers=%d audits=%d forwarded-writes=%d etcd-revisions=%d"
                         + " violations=%d lost=%d doubled=%d"
                         + " reused-versions=%d repeated-timestamps=%d"
                         + " watch-mismatches=%d early-expiries=%d not-expired=%d fencing-violations=%d"
@@ -89,6 +90,7 @@ record TortureReport(
                         stats.of(OperationStats.Kind.BANK_TRANSFER, Outcome.ACKNOWLEDGED),
                         stats.of(OperationStats.Kind.BANK_AUDIT, Outcome.ACKNOWLEDGED),
                         forwardedWrites,
+                        etcdRevisions,
                         problems.count(Kind.VIOLATION),
                         problems.count(Kind.LOST),
                         problems.count(Kind.DOUBLED),

@@ -44,6 +44,7 @@ final class MachineFactory implements AutoCloseable {
     private final Path logs;
     private final Set<FaultType> faults;
     private final List<String> addresses;
+    private final List<String> etcdAddresses;
     private final @Nullable VirtualNetwork network; // null if all processes use loopback
 
     /**
@@ -61,13 +62,15 @@ final class MachineFactory implements AutoCloseable {
                         ? VirtualNetwork.create(machines)
                         : null;
         this.network = created;
-        this.addresses =
-                IntStream.range(0, machines)
-                        .mapToObj(i ->
-                                created == null
-                                        ? PortAllocator.address()
-                                        : created.host(i) + ":" + PORT)
-                        .toList();
+        this.addresses = allocate(created, machines, PORT);
+        this.etcdAddresses = allocate(created, machines, PORT + 1);
+    }
+
+    private static List<String> allocate(@Nullable VirtualNetwork network, int machines, int port) {
+        return IntStream.range(0, machines)
+                .mapToObj(i ->
+                        network == null ? PortAllocator.address() : network.host(i) + ":" + port)
+                .toList();
     }
 
     /**
@@ -110,6 +113,10 @@ final class MachineFactory implements AutoCloseable {
     /** Returns the address of the machine with this index. */
     String address(int number) {
         return addresses.get(number);
+    }
+
+    String etcdAddress(int number) {
+        return etcdAddresses.get(number);
     }
 
     private NodeSpec place(int number, Path data) {

@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.IntFunction;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
@@ -77,6 +78,7 @@ public final class TortureCluster implements AutoCloseable {
         arguments.add("--watch-history-age=" + TortureOptions.WATCH_HISTORY_AGE.toSeconds() + "s");
         for (int i = 0; i <= replicas; i++) {
             List<String> own = new ArrayList<>(arguments);
+            own.add("--etcd-addr=" + factory.etcdAddress(i));
             own.add("--row-cache-size=" + ROW_CACHE_SIZES.get(i % ROW_CACHE_SIZES.size()));
             if (credentials != null) {
                 own.addAll(credentials.nodeFlags(factory.address(i)));
@@ -208,12 +210,21 @@ public final class TortureCluster implements AutoCloseable {
 
     /** Opens a gRPC channel to each node. The caller must close them. */
     public List<ManagedChannel> openChannels() {
+        return openChannels(factory::address, false);
+    }
+
+    /** Like {@link #openChannels()}, for the etcd ports. */
+    public List<ManagedChannel> openEtcdChannels(boolean asRoot) {
+        return openChannels(factory::etcdAddress, asRoot);
+    }
+
+    private List<ManagedChannel> openChannels(IntFunction<String> address, boolean asRoot) {
         ChannelCredentials user =
                 credentials == null
                         ? InsecureChannelCredentials.create()
-                        : credentials.userCertificate();
+                        : credentials.certificate(asRoot);
         return IntStream.range(0, servers.size())
-                .mapToObj(node -> Grpc.newChannelBuilder(factory.address(node), user).build())
+                .mapToObj(node -> Grpc.newChannelBuilder(address.apply(node), user).build())
                 .toList();
     }
 

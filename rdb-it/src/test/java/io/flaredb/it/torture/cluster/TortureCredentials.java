@@ -82,8 +82,11 @@ public final class TortureCredentials {
                 : FlareDbOptions.defaults().withTls(user.ca(), user.cert(), user.key());
     }
 
-    ChannelCredentials userCertificate() {
-        return FlareDbOptions.defaults().withTls(user.ca(), user.cert(), user.key()).credentials();
+    ChannelCredentials certificate(boolean ofRoot) {
+        Identity chosen = ofRoot ? root : user;
+        return FlareDbOptions.defaults()
+                .withTls(chosen.ca(), chosen.cert(), chosen.key())
+                .credentials();
     }
 
     /** Adds a CA, and replaces every certificate with one from that CA. */
