@@ -38,6 +38,7 @@
     <module>tools/bench</module>
     <module>rdb-cli</module>
     <module>tools/fuzz</module>
+    <module>tools/jetcd-client</module>
     <module>integrations/flaredb-junit</module>
     <module>integrations/flaredb-spring-boot-starter</module>
     <module>examples/java</module>

@@ -98,6 +98,20 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <!-- Only orders the build: EtcdClientsIT runs this module's program. -->
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-jetcd-client</artifactId>
+      <version>${project.version}</version>
+      <type>pom</type>
+      <scope>test</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
       <!-- Only orders the build: ExamplesIT runs this module's jar. -->
       <groupId>io.flaredb</groupId>
       <artifactId>flaredb-example-spring-boot</artifactId>

@@ -15,16 +15,24 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.DeleteRangeResponse;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.proto.kv.ExtensionRequest;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.ByteStrings;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -143,6 +151,50 @@ class EtcdServerTest {
                                 .range(next.setRevision(first.getHeader().getRevision()).build())
                                 .getCount())
                 .isEqualTo(3);
+    }
+
+    @Test
+    void retriedWriteIsAppliedOnceAndItsResponseCanBeReplayed() {
+        space.kv().put(put("retried", "old").build());
+        var write = KeySpaceRequest.newBuilder().setPut(put("retried", "new").setPrevKv(true));
+        var id =
+                RequestId.newBuilder()
+                        .setClientId(1)
+                        .setSequence(1)
+                        .setLowestInFlight(1)
+                        .setSessionStartMs(System.currentTimeMillis())
+                        .build();
+        KeySpaceResponse first = sendNatively(write.build(), id);
+        space.kv().put(put("retried", "newer").build());
+
+        KeySpaceResponse duplicate = sendNatively(write.build(), id);
+
+        assertThat(entries(space.kv().range(get("retried").build()).getKvsList()))
+                .containsExactly("retried=newer");
+        assertThat(entries(List.of(first.getPut().getPrevKv()))).containsExactly("retried=old");
+        assertThat(
+                        sendNatively(
+                                write.setReplayRevision(duplicate.getReplayRevision()).build(),
+                                RequestId.getDefaultInstance()))
+                .isEqualTo(first);
+    }
+
+    private KeySpaceResponse sendNatively(KeySpaceRequest request, RequestId id) {
+        var envelope =
+                ExtensionRequest.newBuilder()
+                        .setKey(
+                                ByteStrings.toProto(
+                                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME).prefix()))
+                        .setRequestId(id)
+                        .setPayload(request.toByteString());
+        var response =
+                space.cluster()
+                        .store()
+                        .node()
+                        .handler()
+                        .executeAsNode(RequestTraits.methodOf(request), envelope.build())
+                        .join();
+        return Payloads.parse(KeySpaceResponse.parser(), response.getPayload());
     }
 
     @Test

@@ -291,6 +291,7 @@ class ArchitectureTest {
                         "pd.PdChannel",
                         "session.SessionExpiredException",
                         "spi.CrossRegionException",
+                        "spi.StoreNotWritableException",
                         "watcher.WatchConsumer",
                         "watcher.WatchConsumer$Source");
     }

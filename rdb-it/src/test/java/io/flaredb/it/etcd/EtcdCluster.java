@@ -1,0 +1,67 @@
+package io.flaredb.it.etcd;
+
+import static org.awaitility.Awaitility.await;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.flaredb.client.FlareDb;
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.Node;
+import io.flaredb.it.process.NodeCluster;
+import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.PortAllocator;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/** Three nodes that all serve the default etcd key space. */
+final class EtcdCluster implements AutoCloseable {
+    private final List<String> addresses =
+            Stream.generate(PortAllocator::address).limit(3).toList();
+    private final NodeCluster nodes;
+    private final FlareDb admin;
+
+    EtcdCluster(Path directory) {
+        List<NodeSpec> specs =
+                IntStream.range(0, addresses.size())
+                        .mapToObj(i ->
+                                NodeSpec.local(directory.resolve("node-" + i))
+                                        .with(Map.of("FLAREDB_ETCD_ADDR", addresses.get(i))))
+                        .toList();
+        nodes = new NodeCluster(directory, specs).init();
+        admin = nodes.client();
+        await("three PD members")
+                .atMost(FlareProcess.DEADLINE)
+                .ignoreExceptions()
+                .until(() -> admin.cluster().pdMembers().size() == 3);
+    }
+
+    List<String> addresses() {
+        return addresses;
+    }
+
+    /** Kills the node that leads the key space's region, which is the last one, and returns it. */
+    @CanIgnoreReturnValue
+    Node killLeader() {
+        long storeId =
+                await("a leader")
+                        .atMost(FlareProcess.DEADLINE)
+                        .ignoreExceptions()
+                        .until(
+                                () -> admin.cluster().regions().getLast().leaderStoreId().orElse(0),
+                                id -> id != 0);
+        Node leader = nodes.nodeOfStore(storeId);
+        leader.kill();
+        return leader;
+    }
+
+    void restart(Node node) {
+        nodes.start(node);
+    }
+
+    @Override
+    public void close() {
+        nodes.close();
+    }
+}

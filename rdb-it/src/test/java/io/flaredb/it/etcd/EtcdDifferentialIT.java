@@ -1,0 +1,279 @@
+package io.flaredb.it.etcd;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Descriptors.FieldDescriptor;
+import com.google.protobuf.Message;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.DeleteRangeRequest;
+import io.flaredb.etcd.proto.Event;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseLeasesRequest;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
+import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.etcd.proto.ResponseHeader;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.proto.WatchResponse;
+import io.flaredb.it.process.FlareProcess;
+import io.grpc.CallOptions;
+import io.grpc.MethodDescriptor;
+import io.grpc.StatusRuntimeException;
+import io.grpc.stub.BlockingClientCall;
+import io.grpc.stub.ClientCalls;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Random;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Sends the same random requests to FlareDB and to the {@code etcd} on the path, and compares the
+ * responses and the watch events. {@code -Dflaredb.it.etcdRequests} sets their number.
+ */
+class EtcdDifferentialIT {
+    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final int REQUESTS = Integer.getInteger("flaredb.it.etcdRequests", 1_500);
+    private static final int MAX_WATCHES = 4;
+
+    /** The same watch on both servers. */
+    private record OpenWatch(
+            WatchCreateRequest request,
+            BlockingClientCall<WatchRequest, WatchResponse> expected,
+            BlockingClientCall<WatchRequest, WatchResponse> actual) {}
+
+    private final Random random = new Random(SEED);
+    private final RandomRequests requests = new RandomRequests(random, () -> this.revision);
+    private final List<OpenWatch> watches = new ArrayList<>();
+    private final Map<String, Integer> outcomes = new TreeMap<>();
+
+    private EtcdEndpoint etcd;
+    private EtcdEndpoint flaredb;
+    private long revision = 1;
+    private long compactRevision;
+
+    @Test
+    @SuppressWarnings("SystemOut")
+    void respondsLikeEtcd(@TempDir Path directory) throws Exception {
+        System.out.println("etcd differential: seed=" + SEED);
+        try (EtcdEndpoint reference = EtcdEndpoint.etcd(directory);
+                EtcdEndpoint tested = EtcdEndpoint.flaredb(directory)) {
+            etcd = reference;
+            flaredb = tested;
+            String version = etcd.awaitVersion();
+            flaredb.awaitVersion();
+            for (int i = 0; i < REQUESTS; i++) {
+                step();
+            }
+            finishWatches();
+            System.out.println(
+                    "etcd differential: version="
+                            + version
+                            + " revision="
+                            + revision
+                            + " "
+                            + outcomes);
+        }
+        assertThat(outcomes)
+                .containsKeys(
+                        "Txn",
+                        "Compact",
+                        "LeaseRevoke",
+                        "event",
+                        "OUT_OF_RANGE",
+                        "INVALID_ARGUMENT");
+    }
+
+    private void step() throws Exception {
+        int choice = random.nextInt(100);
+        if (choice < 25) {
+            compare(KVGrpc.getRangeMethod(), requests.range());
+        } else if (choice < 50) {
+            compare(KVGrpc.getPutMethod(), requests.put());
+        } else if (choice < 56) {
+            compare(KVGrpc.getDeleteRangeMethod(), requests.delete());
+        } else if (choice < 86) {
+            compare(KVGrpc.getTxnMethod(), requests.txn());
+        } else if (choice < 96) {
+            leaseStep();
+        } else if (choice < 99) {
+            openWatch();
+        } else {
+            finishWatches(); // whether a compaction overtakes a watcher depends on timing
+            var request =
+                    CompactionRequest.newBuilder()
+                            .setRevision(requests.revision())
+                            .setPhysical(requests.oneIn(2));
+            if (compare(KVGrpc.getCompactMethod(), request.build())) {
+                compactRevision = request.getRevision();
+            }
+        }
+    }
+
+    private void leaseStep() {
+        long id = requests.lease();
+        switch (random.nextInt(8)) {
+            case 0, 1, 2, 3 ->
+                    compare(
+                            LeaseGrpc.getLeaseGrantMethod(),
+                            LeaseGrantRequest.newBuilder().setID(id).setTTL(10_000 * id).build());
+            case 4 ->
+                    compare(
+                            LeaseGrpc.getLeaseRevokeMethod(),
+                            LeaseRevokeRequest.newBuilder().setID(id).build());
+            case 5 ->
+                    compare(
+                            LeaseGrpc.getLeaseLeasesMethod(),
+                            LeaseLeasesRequest.getDefaultInstance());
+            default ->
+                    compare(
+                            LeaseGrpc.getLeaseTimeToLiveMethod(),
+                            LeaseTimeToLiveRequest.newBuilder()
+                                    .setID(id)
+                                    .setKeys(requests.oneIn(2))
+                                    .build());
+        }
+    }
+
+    /** Returns whether the request has succeeded. */
+    @CanIgnoreReturnValue
+    private <Q extends Message, R extends Message> boolean compare(
+            MethodDescriptor<Q, R> method, Q request) {
+        Object expected = call(etcd, method, request);
+        assertThat(call(flaredb, method, request))
+                .as(
+                        "seed %d, revision %d: %s {%s}",
+                        SEED, revision, method.getBareMethodName(), request)
+                .isEqualTo(expected);
+        if (expected instanceof Message response) {
+            var header =
+                    (ResponseHeader)
+                            response.getField(
+                                    response.getDescriptorForType().findFieldByName("header"));
+            revision = Math.max(revision, header.getRevision());
+        }
+        String outcome =
+                expected instanceof String error ? error.split(":")[0] : method.getBareMethodName();
+        outcomes.merge(String.valueOf(outcome), 1, Integer::sum);
+        return expected instanceof Message;
+    }
+
+    private static <Q, R extends Message> Object call(
+            EtcdEndpoint server, MethodDescriptor<Q, R> method, Q request) {
+        try {
+            return normalize(
+                    ClientCalls.blockingUnaryCall(
+                            server.channel(),
+                            method,
+                            CallOptions.DEFAULT.withDeadlineAfter(FlareProcess.DEADLINE),
+                            request));
+        } catch (StatusRuntimeException e) {
+            return String.valueOf(e.getMessage());
+        }
+    }
+
+    /** Removes the identity of the server, the elapsed time, and the order of Go's maps. */
+    private static Message normalize(Message response) {
+        Message.Builder normalized =
+                switch (response) {
+                    case LeaseTimeToLiveResponse lease ->
+                            lease.toBuilder()
+                                    .setTTL(Long.signum(lease.getTTL()))
+                                    .clearKeys()
+                                    .addAllKeys(
+                                            lease.getKeysList().stream()
+                                                    .sorted(
+                                                            ByteString
+                                                                    .unsignedLexicographicalComparator())
+                                                    .toList());
+                    default -> response.toBuilder();
+                };
+        FieldDescriptor field = response.getDescriptorForType().findFieldByName("header");
+        long revision = ((ResponseHeader) response.getField(field)).getRevision();
+        return normalized
+                .setField(field, ResponseHeader.newBuilder().setRevision(revision).build())
+                .build();
+    }
+
+    private void openWatch() throws Exception {
+        if (watches.size() == MAX_WATCHES) {
+            finishWatches();
+        }
+        WatchCreateRequest request = requests.watch();
+        OpenWatch watch = new OpenWatch(request, open(etcd, request), open(flaredb, request));
+        assertThat(normalize(next(watch.actual())))
+                .as("seed %d: %s", SEED, request)
+                .isEqualTo(normalize(next(watch.expected())));
+        watches.add(watch);
+    }
+
+    private static BlockingClientCall<WatchRequest, WatchResponse> open(
+            EtcdEndpoint server, WatchCreateRequest request) throws Exception {
+        var call = WatchGrpc.newBlockingV2Stub(server.channel()).watch();
+        call.write(WatchRequest.newBuilder().setCreateRequest(request).build());
+        return call;
+    }
+
+    private static WatchResponse next(BlockingClientCall<?, WatchResponse> call) throws Exception {
+        return Objects.requireNonNull(
+                call.read(FlareProcess.DEADLINE.toSeconds(), TimeUnit.SECONDS));
+    }
+
+    /**
+     * Puts and deletes each watch's key, so that its last event is known, and compares the events.
+     */
+    private void finishWatches() throws Exception {
+        for (OpenWatch watch : watches) {
+            WatchCreateRequest request = watch.request();
+            compare(
+                    KVGrpc.getPutMethod(),
+                    PutRequest.newBuilder().setKey(request.getKey()).build());
+            compare(
+                    KVGrpc.getDeleteRangeMethod(),
+                    DeleteRangeRequest.newBuilder().setKey(request.getKey()).build());
+            long last =
+                    request.getFiltersList().contains(WatchCreateRequest.FilterType.NODELETE)
+                            ? revision - 1
+                            : revision;
+            List<Message> expected = readUntil(watch.expected(), last);
+            assertThat(readUntil(watch.actual(), last))
+                    .as("seed %d, compacted at %d: %s", SEED, compactRevision, request)
+                    .isEqualTo(expected);
+            outcomes.merge("event", expected.size(), Integer::sum);
+        }
+        watches.clear();
+    }
+
+    private List<Message> readUntil(BlockingClientCall<?, WatchResponse> call, long last)
+            throws Exception {
+        List<Message> received = new ArrayList<>();
+        for (long reached = 0; reached < last; ) {
+            WatchResponse response = next(call);
+            if (response.getCanceled()) {
+                received.add(normalize(response));
+                break;
+            }
+            for (Event event : response.getEventsList()) {
+                reached = event.getKv().getModRevision();
+                // etcd may already have removed some changes of the compact revision itself.
+                if (reached != compactRevision) {
+                    received.add(event);
+                }
+            }
+        }
+        call.cancel("done", null);
+        return received;
+    }
+}
