@@ -60,7 +60,7 @@ public final class EtcdServer implements AutoCloseable {
         KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
         CallBinder binder = new CallBinder(store.rpc().loops(), store.responseBudget());
         EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
-        terminator = new StreamTerminator(keySpace);
+        terminator = new StreamTerminator(keySpace, store.options().watchLimits().maxWatches());
         watches =
                 new EtcdWatchDispatcher(
                         keySpace, node.watches().resources(), EtcdWatchLimits.DEFAULT);

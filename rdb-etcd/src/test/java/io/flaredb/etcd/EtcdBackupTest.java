@@ -162,13 +162,9 @@ class EtcdBackupTest {
         second.db.backups().restore(root.resolve("first"));
         assertThat(second.revision()).isGreaterThan(seen);
 
-        long beforeSplit = second.revision();
-        second.db
-                .cluster()
-                .mergeRegions(regionOf(second).id(), second.db.cluster().regions().getLast().id());
-        assertThat(second.revision()).isEqualTo(beforeSplit);
-        second.db.cluster().splitRegion(LAYOUT.namespace().range().endExclusive());
-        assertThat(second.revision()).isEqualTo(beforeSplit);
+        long right = second.db.cluster().regions().getLast().id();
+        assertThatThrownBy(() -> second.db.cluster().mergeRegions(regionOf(second).id(), right))
+                .hasMessageContaining("cannot be merged");
         try (EtcdServer later =
                 EtcdServer.start(
                         second.etcd.cluster().store(), "later", new HostAndPort("127.0.0.1", 0))) {

@@ -23,12 +23,19 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.request.RequestTraits;
+import io.flaredb.etcd.service.CallBinder;
+import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.RpcServer;
+import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -134,6 +141,40 @@ class EtcdServerTest {
         assertThat(deleted.getPrevKvsList())
                 .hasSize(10)
                 .startsWith(limited.getKvsList().toArray(KeyValue[]::new));
+    }
+
+    @Test
+    void rejectsAnOversizedPayloadBeforeDecodingIt() {
+        var request = KeySpaceRequest.newBuilder().setRange(get("k".repeat(3 << 20))).build();
+
+        assertThatThrownBy(() -> sendNatively(request, RequestId.getDefaultInstance()))
+                .hasMessageContaining("the maximum is 2098176");
+    }
+
+    @Test
+    void limitsTheStreamsOfAKeySpace() throws Exception {
+        var keySpace =
+                new KeySpaceClient(
+                        space.cluster().store().node(), EtcdServer.namespaceOf("streams"));
+        var binder =
+                new CallBinder(
+                        space.cluster().store().rpc().loops(),
+                        space.cluster().store().responseBudget());
+        try (StreamTerminator terminator = new StreamTerminator(keySpace, 0);
+                RpcServer server =
+                        RpcServer.start(
+                                new HostAndPort("127.0.0.1", 0),
+                                InsecureServerCredentials.create(),
+                                List.of(terminator.guard(new EtcdLeaseService(keySpace, binder))),
+                                Duration.ZERO)) {
+            ManagedChannel channel = TestKeySpace.connect(server.address());
+            try {
+                assertThatThrownBy(LeaseGrpc.newBlockingV2Stub(channel).leaseKeepAlive()::read)
+                        .hasMessageContaining("too many requests");
+            } finally {
+                channel.shutdownNow();
+            }
+        }
     }
 
     @Test

@@ -65,6 +65,11 @@ public final class StreamRegistry implements ServerInterceptor {
         return open.isEmpty();
     }
 
+    /** Returns the number of open streams. */
+    public int size() {
+        return open.size();
+    }
+
     /** Closes the open streams, and accepts further ones. */
     public void closeOpen() {
         open.forEach(stream -> stream.close(closeStatus, new Metadata()));

@@ -3,8 +3,9 @@ package io.flaredb.etcd.apply;
 /**
  * Bounds the memory and the time of a log entry. All replicas must use the same values.
  *
- * @param deleteBytes see {@link DeleteAllowance}
- * @param scannedKeys the keys that the ranges of a write scan before they are left to a replay
+ * @param entryBytes the memory of an {@link EntryAllowance}
+ * @param entryKeys the keys that the comparisons and deletions of an entry may read
+ * @param scannedKeys the keys that the ranges of a batch scan before they are left to a replay
  * @param responseBytes the same for the size of one response
  * @param batchResponseBytes the same for all responses of a batch
  * @param sweepChanges the changes that one step of a sweep reads
@@ -12,7 +13,8 @@ package io.flaredb.etcd.apply;
  * @param leases the maximum number of leases in a key space
  */
 record ApplyLimits(
-        long deleteBytes,
+        long entryBytes,
+        int entryKeys,
         int scannedKeys,
         int responseBytes,
         int batchResponseBytes,
@@ -20,5 +22,6 @@ record ApplyLimits(
         int sweepBytes,
         int leases) {
     static final ApplyLimits DEFAULT =
-            new ApplyLimits(64 << 20, 10_000, 2 << 20, 16 << 20, 4_096, 8 << 20, 1_000_000);
+            new ApplyLimits(
+                    96 << 20, 1_000_000, 50_000, 2 << 20, 16 << 20, 4_096, 8 << 20, 1_000_000);
 }

@@ -119,7 +119,7 @@ final class EtcdLeases {
      * entries delete the rest. Returns false, without a change, if the keys need a new allowance.
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
-        DeleteAllowance allowance = update.deletes();
+        EntryAllowance allowance = update.allowance();
         List<ByteString> keys = new ArrayList<>();
         long[] sizeBytes = {0};
         update.reader()
@@ -127,11 +127,11 @@ final class EtcdLeases {
                         id,
                         key -> {
                             keys.add(key);
-                            sizeBytes[0] += DeleteAllowance.sizeOf(key);
+                            sizeBytes[0] += EntryAllowance.costOfDeleting(key);
                             return sizeBytes[0] <= allowance.remainingBytes();
                         });
         boolean isComplete = keys.isEmpty() || sizeBytes[0] <= allowance.remainingBytes();
-        if (!isComplete && !allowance.isUnused()) {
+        if (!isComplete && allowance.hasUsedMemory()) {
             return false;
         }
         allowance.use(sizeBytes[0]);

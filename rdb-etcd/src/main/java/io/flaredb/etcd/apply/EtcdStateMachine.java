@@ -69,26 +69,28 @@ public final class EtcdStateMachine implements StateMachineExtension {
         private final StorageBatch batch;
         private final ApplyLimits limits;
         private long responseBytes;
+        private long scannedKeys;
         private long entryIndex = -1;
-        private DeleteAllowance deletes;
+        private EntryAllowance allowance;
 
         Executor(StorageBatch batch, ApplyLimits limits) {
             this.batch = batch;
             this.limits = limits;
-            this.deletes = new DeleteAllowance(limits.deleteBytes());
+            this.allowance = new EntryAllowance(limits);
         }
 
         @Override
         public CommandResult.Opaque execute(long index, Command.Extension command) {
             if (index != entryIndex) {
                 entryIndex = index;
-                deletes = new DeleteAllowance(limits.deleteBytes());
+                allowance = new EntryAllowance(limits);
             }
             KeySpaceRequest request =
                     Payloads.parse(
                             KeySpaceRequest.parser(),
                             UnsafeByteOperations.unsafeWrap(command.payload().unsafeArray()));
-            KeySpaceUpdate update = new KeySpaceUpdate(batch, command.namespace(), limits, deletes);
+            KeySpaceUpdate update =
+                    new KeySpaceUpdate(batch, command.namespace(), limits, allowance);
             try {
                 if (command.kind() == Command.Extension.Kind.WRITE) {
                     SpaceAlarms.checkInactive(update.state());
@@ -141,12 +143,12 @@ public final class EtcdStateMachine implements StateMachineExtension {
         private CommandResult.Opaque write(KeySpaceRequest request, KeySpaceUpdate update) {
             long revision = update.state().getRevision();
             long remainingBytes = Math.max(0, limits.batchResponseBytes() - responseBytes);
-            KeySpaceResponse response =
-                    update.write(
-                            request,
-                            new ReadBudget(
-                                    limits.scannedKeys(),
-                                    Math.min(limits.responseBytes(), remainingBytes)));
+            ReadBudget budget =
+                    new ReadBudget(
+                            limits.scannedKeys() - scannedKeys,
+                            Math.min(limits.responseBytes(), remainingBytes));
+            KeySpaceResponse response = update.write(request, budget);
+            scannedKeys = limits.scannedKeys() - budget.remainingKeys();
             Bytes details = response == null ? Bytes.EMPTY : encode(response);
             responseBytes += details.size();
             return new CommandResult.Opaque(

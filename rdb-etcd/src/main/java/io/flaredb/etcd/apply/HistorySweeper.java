@@ -17,6 +17,9 @@ final class HistorySweeper {
     /** Lets a write that is retried after a leader change still replay its response. */
     private static final long DELAY_MILLIS = 3_000;
 
+    /** The client waits for the sweep, but the watchers that keep up must read their events. */
+    private static final long PHYSICAL_DELAY_MILLIS = 200;
+
     private final KeySpaceUpdate update;
     private final KeySpaceState.Builder state;
 
@@ -28,18 +31,23 @@ final class HistorySweeper {
     void compact(CompactionRequest request) {
         TxnPlan.checkRevision(
                 request.getRevision(), state.getCompactRevision() + 1, state.getRevision());
-        long deadline = update.regionTimeMillis() + (request.getPhysical() ? 0 : DELAY_MILLIS);
-        long pending = state.getSweepDeadlineMs();
-        state.setCompactRevision(request.getRevision())
-                .setSweepOrdinal(0) // the sweep has kept the changes of the former compact revision
-                .setSweepDeadlineMs(pending == 0 ? deadline : Math.min(pending, deadline));
+        state.setCompactRevision(request.getRevision());
+        if (request.getPhysical() || state.getSweepDeadlineMs() == 0) {
+            schedule(request.getPhysical() ? PHYSICAL_DELAY_MILLIS : DELAY_MILLIS);
+        }
+    }
+
+    private void schedule(long delayMillis) {
+        state.setSweepTarget(state.getCompactRevision())
+                .setSweepOrdinal(0) // the last sweep has kept the changes of its target
+                .setSweepDeadlineMs(update.regionTimeMillis() + delayMillis);
     }
 
     void step() {
         if (state.getSweepDeadlineMs() == 0) {
             return;
         }
-        long compactRevision = state.getCompactRevision();
+        long target = Math.max(state.getSweepTarget(), state.getSweepRevision());
         ApplyLimits limits = update.limits();
         List<KeyChange> changes = new ArrayList<>();
         long[] sizeBytes = {0};
@@ -48,17 +56,17 @@ final class HistorySweeper {
         update.reader()
                 .scanChanges(
                         new ChangePosition(state.getSweepRevision(), state.getSweepOrdinal()),
-                        ChangePosition.after(compactRevision),
+                        ChangePosition.after(target),
                         change -> {
                             changes.add(change);
                             sizeBytes[0] += change.getKey().size() + change.getValueSize();
                             return hasRoom.getAsBoolean();
                         });
-        changes.forEach(change -> update.writer().sweep(change, compactRevision));
+        changes.forEach(change -> update.writer().sweep(change, target));
         boolean isDone = hasRoom.getAsBoolean();
         ChangePosition next =
                 isDone
-                        ? ChangePosition.startOf(compactRevision)
+                        ? ChangePosition.startOf(target)
                         : ChangePosition.of(changes.getLast()).next();
         state.setSweepRevision(next.revision())
                 .setSweepOrdinal(next.ordinal())
@@ -66,5 +74,8 @@ final class HistorySweeper {
                         isDone
                                 ? 0
                                 : Math.min(state.getSweepDeadlineMs(), update.regionTimeMillis()));
+        if (isDone && target < state.getCompactRevision()) {
+            schedule(DELAY_MILLIS);
+        }
     }
 }

@@ -75,6 +75,9 @@ record ImportExecutor(KeySpaceUpdate update) {
     private void putKeys(ImportedKeys keys) {
         int ordinal = keys.getFirstOrdinal();
         for (KeyValue entry : keys.getKvsList()) {
+            if (update.reader().head(entry.getKey()) != null) {
+                continue; // a second head could orphan an attachment; the verification reports it
+            }
             if (entry.getLease() != 0) {
                 putLeaseIfAbsent(
                         entry.getLease(), new LeaseRecord(1, new KeyExpiry.Deadline(0), 0, ""));

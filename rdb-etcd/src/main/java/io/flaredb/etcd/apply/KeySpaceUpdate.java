@@ -17,6 +17,7 @@ import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionVariable;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,16 +27,16 @@ import org.jspecify.annotations.Nullable;
 final class KeySpaceUpdate {
     private final StorageBatch batch;
     private final ApplyLimits limits;
-    private final DeleteAllowance deletes;
+    private final EntryAllowance allowance;
     private final MvccWriter writer;
     private final KeySpaceState before;
     private final KeySpaceState.Builder state;
 
     KeySpaceUpdate(
-            StorageBatch batch, Namespace namespace, ApplyLimits limits, DeleteAllowance deletes) {
+            StorageBatch batch, Namespace namespace, ApplyLimits limits, EntryAllowance allowance) {
         this.batch = batch;
         this.limits = limits;
-        this.deletes = deletes;
+        this.allowance = allowance;
         this.writer = new MvccWriter(batch.extensions(), new KeySpaceLayout(namespace));
         this.before = writer.reader().state(batch.versionBase());
         this.state = before.toBuilder();
@@ -53,8 +54,8 @@ final class KeySpaceUpdate {
         return limits;
     }
 
-    DeleteAllowance deletes() {
-        return deletes;
+    EntryAllowance allowance() {
+        return allowance;
     }
 
     /** Returns the counters, which the command may change. */
@@ -77,7 +78,7 @@ final class KeySpaceUpdate {
     /** Executes a put, a deletion or a transaction. Returns null if the response is too large. */
     @Nullable KeySpaceResponse write(KeySpaceRequest request, ReadBudget budget) {
         long revision = state.getRevision();
-        TxnPlan plan = TxnPlan.of(request, reader(), revision);
+        TxnPlan plan = allowance.scan(scans -> TxnPlan.of(request, reader(), revision, scans));
         if (request.hasPut()) { // etcd checks the lease first only outside a transaction
             checkLease(request.getPut());
         }
@@ -86,7 +87,7 @@ final class KeySpaceUpdate {
             checkLease(operation.getRequestPut());
         });
         plan.checkRevisions(state.getCompactRevision(), revision);
-        reserveDeletes(plan);
+        allowance.reserve(allowance.scan(scans -> memoryOf(plan, scans)));
 
         TxnRunner runner = new TxnRunner(reader(), writer, revision, budget);
         KeySpaceResponse response = runner.run(request, plan);
@@ -107,30 +108,30 @@ final class KeySpaceUpdate {
         }
     }
 
-    private void reserveDeletes(TxnPlan plan) {
+    /** Stops counting beyond the limit of an entry. */
+    private long memoryOf(TxnPlan plan, ReadBudget scans) {
+        ChangePosition before = ChangePosition.after(state.getRevision());
         long[] sizeBytes = {0};
         plan.forEachOperation(operation -> {
+            PutRequest put = operation.getRequestPut();
+            if (put.getIgnoreValue()) {
+                sizeBytes[0] +=
+                        EntryAllowance.costOfKeeping(
+                                Objects.requireNonNull(reader().get(put.getKey(), before)));
+            }
             DeleteRangeRequest delete = operation.getRequestDeleteRange();
             if (!delete.getRangeEnd().isEmpty()) {
                 reader().scan(
                                 delete.getKey(),
                                 delete.getRangeEnd(),
-                                ChangePosition.after(state.getRevision()),
-                                ReadBudget.unlimited(),
+                                before,
+                                scans,
                                 each -> {
-                                    sizeBytes[0] += DeleteAllowance.sizeOf(each.key());
-                                    return sizeBytes[0] <= deletes.totalBytes();
+                                    sizeBytes[0] += EntryAllowance.costOfDeleting(each.key());
+                                    return sizeBytes[0] <= limits.entryBytes();
                                 });
             }
         });
-        if (sizeBytes[0] > deletes.totalBytes()) {
-            throw EtcdException.limitExceeded(
-                    "the request deletes too many keys; the maximum is %d bytes of keys, counting %d more for each; delete smaller ranges"
-                            .formatted(deletes.totalBytes(), DeleteAllowance.KEY_OVERHEAD_BYTES));
-        }
-        if (sizeBytes[0] > Math.max(0, deletes.remainingBytes())) {
-            throw EtcdError.TOO_MANY_REQUESTS.exception();
-        }
-        deletes.use(sizeBytes[0]);
+        return sizeBytes[0];
     }
 }

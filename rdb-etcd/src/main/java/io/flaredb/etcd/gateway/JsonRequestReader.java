@@ -1,6 +1,14 @@
 package io.flaredb.etcd.gateway;
 
 import com.google.common.base.Ascii;
+import com.google.gson.JsonArray;
+import com.google.gson.JsonElement;
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParseException;
+import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
+import com.google.protobuf.Descriptors.Descriptor;
+import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.util.JsonFormat;
@@ -8,6 +16,8 @@ import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.rpc.BoundedDecoder;
 import io.grpc.Status;
 import java.nio.charset.StandardCharsets;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decodes the consecutive JSON objects of a request body. Not thread-safe.
@@ -21,6 +31,8 @@ final class JsonRequestReader {
     private static final int MAX_DEPTH = 2 * BoundedDecoder.MAX_DEPTH;
 
     private static final int MAX_ERROR_CHARS = 200;
+    private static final int MAX_NUMBER_CHARS = 32;
+    private static final Pattern LARGE_EXPONENT = Pattern.compile("[eE][+-]?\\p{Nd}{3}");
     private static final JsonFormat.Parser PARSER = JsonFormat.parser().ignoringUnknownFields();
 
     private final byte[] body;
@@ -47,10 +59,13 @@ final class JsonRequestReader {
         if (hasNext()) {
             int start = position;
             skipObject();
+            String json = new String(body, start, position - start, StandardCharsets.UTF_8);
             try {
-                PARSER.merge(
-                        new String(body, start, position - start, StandardCharsets.UTF_8), message);
-            } catch (InvalidProtocolBufferException e) {
+                checkNumbers(
+                        JsonParser.parseString(json).getAsJsonObject(),
+                        prototype.getDescriptorForType());
+                PARSER.merge(json, message);
+            } catch (InvalidProtocolBufferException | JsonParseException e) {
                 throw invalid(
                         Ascii.truncate(String.valueOf(e.getMessage()), MAX_ERROR_CHARS, "..."));
             }
@@ -93,6 +108,33 @@ final class JsonRequestReader {
                                 .formatted(BoundedDecoder.MAX_FIELDS, MAX_DEPTH));
             }
         } while (depth > 0);
+    }
+
+    /** JsonFormat takes quadratic time for many digits, and expands any exponent. */
+    private static void checkNumbers(JsonObject object, Descriptor type) {
+        for (FieldDescriptor field : type.getFields()) {
+            checkNumbers(object.get(field.getName()), field);
+            if (!field.getJsonName().equals(field.getName())) {
+                checkNumbers(object.get(field.getJsonName()), field);
+            }
+        }
+    }
+
+    private static void checkNumbers(@Nullable JsonElement value, FieldDescriptor field) {
+        FieldDescriptor.JavaType type = field.getJavaType();
+        if (value instanceof JsonArray array) {
+            array.forEach(each -> checkNumbers(each, field));
+        } else if (value instanceof JsonObject object && type == FieldDescriptor.JavaType.MESSAGE) {
+            checkNumbers(object, field.getMessageType());
+        } else if (value instanceof JsonPrimitive primitive
+                && type != FieldDescriptor.JavaType.BYTE_STRING
+                && type != FieldDescriptor.JavaType.STRING
+                && (primitive.getAsString().length() > MAX_NUMBER_CHARS
+                        || LARGE_EXPONENT.matcher(primitive.getAsString()).find())) {
+            throw invalid(
+                    "%s has more than %d characters, or an exponent above 99"
+                            .formatted(field.getName(), MAX_NUMBER_CHARS));
+        }
     }
 
     private void skipString() {

@@ -10,6 +10,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.AuthGrpc;
 import io.flaredb.etcd.proto.AuthenticateRequest;
 import io.flaredb.etcd.proto.KVGrpc;
@@ -46,7 +47,6 @@ import org.jspecify.annotations.Nullable;
  * FlareDbException}. Not thread-safe.
  */
 public final class EtcdSource implements AutoCloseable {
-    private static final ByteString ZERO = ByteString.copyFrom(new byte[1]);
     private static final Metadata.Key<String> TOKEN =
             Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
@@ -99,7 +99,7 @@ public final class EtcdSource implements AutoCloseable {
     RangeResponse count() {
         return call(() ->
                 prepare(KVGrpc.newBlockingStub(channel))
-                        .range(from(ZERO).setCountOnly(true).build()));
+                        .range(from(KeySpaceLayout.ZERO_BYTE).setCountOnly(true).build()));
     }
 
     /** Returns the current leases with their granted TTLs. It omits those that end meanwhile. */
@@ -148,7 +148,7 @@ public final class EtcdSource implements AutoCloseable {
 
     private final class Pager extends AbstractIterator<Iterator<KeyValue>> {
         private final long revision;
-        private ByteString start = ZERO;
+        private ByteString start = KeySpaceLayout.ZERO_BYTE;
         private int limit = 1;
 
         Pager(long revision) {
@@ -163,7 +163,7 @@ public final class EtcdSource implements AutoCloseable {
             RangeResponse page = call(this::read);
             start =
                     page.getMore()
-                            ? page.getKvsList().getLast().getKey().concat(ZERO)
+                            ? page.getKvsList().getLast().getKey().concat(KeySpaceLayout.ZERO_BYTE)
                             : ByteString.EMPTY;
             long fitting = (long) limit * PAGE_BYTES / Math.max(1, page.getSerializedSize());
             limit = Math.clamp(fitting, 1, Math.min(2 * limit, MAX_PAGE_KEYS));
@@ -192,7 +192,7 @@ public final class EtcdSource implements AutoCloseable {
     }
 
     private static RangeRequest.Builder from(ByteString start) {
-        return RangeRequest.newBuilder().setKey(start).setRangeEnd(ZERO);
+        return RangeRequest.newBuilder().setKey(start).setRangeEnd(KeySpaceLayout.ZERO_BYTE);
     }
 
     private <S extends AbstractStub<S>> S prepare(S stub) {

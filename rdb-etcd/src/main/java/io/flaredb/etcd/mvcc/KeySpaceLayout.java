@@ -29,7 +29,8 @@ public record KeySpaceLayout(Namespace namespace) {
     private static final byte LEASE = 'l';
     private static final byte STATE = 's';
 
-    private static final ByteString NO_END = ByteString.copyFrom(new byte[1]);
+    /** The lowest key. As a {@code range_end}, it means that the range has no end. */
+    public static final ByteString ZERO_BYTE = ByteString.copyFrom(new byte[1]);
 
     /** Converts the {@code key} and {@code range_end} of a request. */
     public static KeyRange rangeOf(ByteString key, ByteString rangeEnd) {
@@ -38,7 +39,8 @@ public record KeySpaceLayout(Namespace namespace) {
             return new KeyRange(start, start.next());
         }
         return new KeyRange(
-                start, rangeEnd.equals(NO_END) ? Bytes.EMPTY : Bytes.wrap(rangeEnd.toByteArray()));
+                start,
+                rangeEnd.equals(ZERO_BYTE) ? Bytes.EMPTY : Bytes.wrap(rangeEnd.toByteArray()));
     }
 
     public Bytes state() {

@@ -149,7 +149,7 @@ public final class MvccReader {
         storage.scan(
                 layout.heads(KeySpaceLayout.rangeOf(key, rangeEnd)),
                 (head, stored) -> {
-                    budget.chargeKey();
+                    budget.chargeKeys(1);
                     KeyVersion found =
                             versionBefore(
                                     layout.keyOfHead(head),

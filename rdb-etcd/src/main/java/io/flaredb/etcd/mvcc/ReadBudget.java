@@ -6,7 +6,7 @@ public final class ReadBudget {
     public static final class ExceededException extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        private ExceededException() {
+        public ExceededException() {
             super("the response is too large", null, false, false);
         }
     }
@@ -23,8 +23,13 @@ public final class ReadBudget {
         return new ReadBudget(Long.MAX_VALUE, Long.MAX_VALUE);
     }
 
-    void chargeKey() {
-        if (--keys < 0) {
+    public long remainingKeys() {
+        return Math.max(0, keys);
+    }
+
+    void chargeKeys(long count) {
+        keys -= count;
+        if (keys < 0) {
             throw new ExceededException();
         }
     }

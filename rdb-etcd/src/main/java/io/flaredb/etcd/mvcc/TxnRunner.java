@@ -86,6 +86,10 @@ public final class TxnRunner {
     }
 
     private RangeResponse.Builder range(RangeRequest request) {
+        if (writer != null
+                && request.getRevision() > 0) { // the budget does not count steps into the past
+            throw new ReadBudget.ExceededException();
+        }
         return new RangeQuery(reader, request, budget).run(position).setHeader(header());
     }
 

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.request;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
@@ -8,6 +9,7 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.Command.Extension.Kind;
+import io.flaredb.rpc.BoundedDecoder;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.extension.ExtensionCall;
@@ -15,11 +17,23 @@ import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.concurrent.Semaphore;
 
 /** Turns the requests for etcd key spaces into reads and log entries. Thread-safe. */
 public final class EtcdStoreExtension implements StoreExtension {
     /** The maximum number of leases in one renewal. */
     public static final int MAX_RENEWALS = 1_024;
+
+    /** The largest request that an etcd port accepts, and the fields that wrap it. */
+    private static final int MAX_PAYLOAD_BYTES = (2 << 20) + 1_024;
+
+    /** A smaller payload cannot have enough elements to matter. */
+    private static final int MIN_CHECKED_BYTES = 64 << 10;
+
+    private static final BoundedDecoder<KeySpaceRequest> DECODER =
+            BoundedDecoder.of(KeySpaceRequest.getDefaultInstance());
+
+    private final Semaphore largeReads = new Semaphore(1);
 
     @Override
     public String type() {
@@ -33,8 +47,8 @@ public final class EtcdStoreExtension implements StoreExtension {
 
     @Override
     public ExtensionOperation prepare(StorageEngine engine, ExtensionCall call) {
-        KeySpaceRequest request = Payloads.parse(KeySpaceRequest.parser(), call.payload());
-        KeySpaceReads reads = new KeySpaceReads(engine, call);
+        KeySpaceRequest request = decode(call.payload());
+        KeySpaceReads reads = new KeySpaceReads(engine, call, largeReads);
         return switch (request.getRequestCase()) {
             case RANGE -> {
                 EtcdValidator.check(request.getRange());
@@ -87,6 +101,21 @@ public final class EtcdStoreExtension implements StoreExtension {
                                     + request.getRequestCase()
                                     + ", which clients cannot send");
         };
+    }
+
+    private static KeySpaceRequest decode(ByteString payload) {
+        if (payload.size() > MAX_PAYLOAD_BYTES) {
+            throw new IllegalArgumentException(
+                    "request is %d bytes; the maximum is %d"
+                            .formatted(payload.size(), MAX_PAYLOAD_BYTES));
+        }
+        try {
+            return payload.size() < MIN_CHECKED_BYTES
+                    ? Payloads.parse(KeySpaceRequest.parser(), payload)
+                    : DECODER.decode(payload);
+        } catch (InvalidProtocolBufferException e) {
+            throw new IllegalArgumentException(e.getMessage(), e);
+        }
     }
 
     private static ExtensionOperation keyOperation(

@@ -2,15 +2,16 @@ package io.flaredb.etcd.request;
 
 import com.google.common.collect.Iterables;
 import com.google.common.collect.Sets;
-import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
-import java.util.ArrayList;
-import java.util.Comparator;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -24,13 +25,7 @@ final class EtcdValidator {
     private static final int MAX_WRITE_BYTES = 1_536 * 1_024;
 
     /** The keys that a list of operations may put, and the ranges that it may delete. */
-    private record Writes(Set<ByteString> puts, List<DeleteRangeRequest> deletes) {
-        void checkNotDeleted(ByteString key) {
-            require(
-                    deletes.stream().noneMatch(delete -> covers(delete, key)),
-                    EtcdError.DUPLICATE_KEY);
-        }
-    }
+    private record Writes(Set<Bytes> puts, KeyRangeSet deletes) {}
 
     private EtcdValidator() {}
 
@@ -90,37 +85,36 @@ final class EtcdValidator {
      * nested transaction deletes.
      */
     private static Writes checkOverlaps(List<RequestOp> operations) {
-        Writes writes = new Writes(new HashSet<>(), new ArrayList<>());
+        Writes writes = new Writes(new HashSet<>(), new KeyRangeSet());
         operations.stream()
                 .filter(RequestOp::hasRequestDeleteRange)
-                .forEach(each -> writes.deletes.add(each.getRequestDeleteRange()));
+                .forEach(each -> writes.deletes.add(rangeOf(each.getRequestDeleteRange())));
         for (RequestOp operation : operations) {
             if (operation.hasRequestTxn()) {
                 Writes success = checkOverlaps(operation.getRequestTxn().getSuccessList());
                 Writes failure = checkOverlaps(operation.getRequestTxn().getFailureList());
                 Sets.union(success.puts, failure.puts).forEach(key -> addPut(writes, key));
-                writes.deletes.addAll(success.deletes);
-                writes.deletes.addAll(failure.deletes);
+                success.deletes.ranges().forEach(writes.deletes::add);
+                failure.deletes.ranges().forEach(writes.deletes::add);
             }
         }
         operations.stream()
                 .filter(RequestOp::hasRequestPut)
-                .forEach(each -> addPut(writes, each.getRequestPut().getKey()));
+                .forEach(each ->
+                        addPut(writes, Bytes.wrap(each.getRequestPut().getKey().toByteArray())));
         return writes;
     }
 
-    private static void addPut(Writes writes, ByteString key) {
-        require(writes.puts.add(key), EtcdError.DUPLICATE_KEY);
-        writes.checkNotDeleted(key);
+    private static void addPut(Writes writes, Bytes key) {
+        require(writes.puts.add(key) && !writes.deletes.contains(key), EtcdError.DUPLICATE_KEY);
     }
 
     /** Here etcd treats a {@code range_end} of one zero byte as an ordinary key. */
-    private static boolean covers(DeleteRangeRequest delete, ByteString key) {
-        Comparator<ByteString> order = ByteString.unsignedLexicographicalComparator();
-        return delete.getRangeEnd().isEmpty()
-                ? delete.getKey().equals(key)
-                : order.compare(delete.getKey(), key) <= 0
-                        && order.compare(key, delete.getRangeEnd()) < 0;
+    private static KeyRange rangeOf(DeleteRangeRequest delete) {
+        KeyRange range = KeySpaceLayout.rangeOf(delete.getKey(), delete.getRangeEnd());
+        return range.endExclusive().isEmpty()
+                ? new KeyRange(range.startInclusive(), range.startInclusive())
+                : range;
     }
 
     private static void require(boolean condition, EtcdError error) {

@@ -1,6 +1,5 @@
 package io.flaredb.etcd.request;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -24,19 +23,18 @@ import java.util.concurrent.TimeUnit;
 
 /** Builds the operations of an import, which only administrators may send. */
 final class ImportOperations {
-    /** Leaves room for one entry of the size that etcd allows. */
-    private static final int MAX_STEP_BYTES = 2 << 20;
+    /** Leaves room for the jumps after restores. */
+    private static final long MAX_REVISION = 1L << 62;
 
     private static final int PAGE_BYTES = 1 << 20;
-    private static final ByteString NO_END = ByteString.copyFrom(new byte[1]);
 
     private ImportOperations() {}
 
     static ExtensionOperation step(ExtensionCall call, ImportStep step) {
-        checkSize(call);
-        if (step.getId() == 0 || step.getRevision() < 1) {
+
+        if (step.getId() == 0 || step.getRevision() < 1 || step.getRevision() > MAX_REVISION) {
             throw new IllegalArgumentException(
-                    "import has ID %d and revision %d; the ID must not be 0, and the revision must be positive"
+                    "import has ID %d and revision %d; the ID must not be 0, and the revision must be between 1 and 2^62"
                             .formatted(step.getId(), step.getRevision()));
         }
         ImportedKeys keys = step.getKeys();
@@ -56,14 +54,6 @@ final class ImportOperations {
                 result -> ByteStrings.toProto(result.retained()));
     }
 
-    private static void checkSize(ExtensionCall call) {
-        if (call.payload().size() > MAX_STEP_BYTES) {
-            throw new IllegalArgumentException(
-                    "request is %d bytes; the maximum is %d"
-                            .formatted(call.payload().size(), MAX_STEP_BYTES));
-        }
-    }
-
     private static void check(KeyValue entry, long revision) {
         if (entry.getKey().isEmpty()
                 || entry.getVersion() < 1
@@ -76,7 +66,7 @@ final class ImportOperations {
     }
 
     static ExtensionOperation read(StorageEngine engine, ExtensionCall call, ImportRead request) {
-        checkSize(call);
+
         KeySpaceLayout layout = new KeySpaceLayout(call.namespace());
         return new ExtensionOperation.Query(
                 ExtensionOperation.Permissions.ADMIN,
@@ -101,7 +91,10 @@ final class ImportOperations {
             return KeySpaceResponse.newBuilder().setRenewedLeases(ttls);
         }
         var range =
-                RangeRequest.newBuilder().setKey(request.getStartKey()).setRangeEnd(NO_END).build();
+                RangeRequest.newBuilder()
+                        .setKey(request.getStartKey())
+                        .setRangeEnd(KeySpaceLayout.ZERO_BYTE)
+                        .build();
         RangeQuery page =
                 new RangeQuery(reader, range, ReadBudget.unlimited()).inPages(PAGE_BYTES, true);
         return KeySpaceResponse.newBuilder()

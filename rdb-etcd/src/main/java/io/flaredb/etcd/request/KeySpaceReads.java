@@ -24,6 +24,7 @@ import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.engine.ExtensionReader;
@@ -32,12 +33,18 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
 /** Builds the read operations for one request to a key space. */
 final class KeySpaceReads {
     /** The size at which a range in key order ends its page. */
-    private static final int PAGE_BYTES = 4 << 20;
+    private static final int PAGE_BYTES = 3 << 20;
+
+    /** A page and its last entry. The read pool is sized for responses of about this size. */
+    private static final int ORDINARY_BYTES = PAGE_BYTES + (2 << 20);
+
+    private static final int LISTED_LEASE_BYTES = 28;
 
     /** The limit for other responses. A node accepts 32 MiB from another. */
     private static final int MAX_RESPONSE_BYTES = 28 << 20;
@@ -54,8 +61,14 @@ final class KeySpaceReads {
     private final StorageEngine engine;
     private final ExtensionCall call;
     private final KeySpaceLayout layout;
+    private final Semaphore largeReads;
+    private int budgetBytes = ORDINARY_BYTES; // one thread at a time runs the request
 
-    KeySpaceReads(StorageEngine engine, ExtensionCall call) {
+    /**
+     * @param largeReads admits the reads of the store that exceed {@link #ORDINARY_BYTES}
+     */
+    KeySpaceReads(StorageEngine engine, ExtensionCall call, Semaphore largeReads) {
+        this.largeReads = largeReads;
         this.engine = engine;
         this.call = call;
         this.layout = new KeySpaceLayout(call.namespace());
@@ -99,12 +112,12 @@ final class KeySpaceReads {
                     long revision = isReplay ? request.getReplayRevision() : state.getRevision();
                     long oldest = isReplay ? state.getSweepRevision() : state.getCompactRevision();
                     TxnPlan.checkRevision(revision, oldest, state.getRevision());
-                    TxnPlan plan = TxnPlan.of(request, reader, revision);
+                    TxnPlan plan = TxnPlan.of(request, reader, revision, ReadBudget.unlimited());
                     plan.checkRevisions(isReplay && oldest == 0 ? -1 : oldest, revision);
                     KeySpaceResponse response =
                             new TxnRunner(reader, null, revision, newBudget()).run(request, plan);
                     if (response == null) {
-                        throw responseTooLarge();
+                        throw new ReadBudget.ExceededException();
                     }
                     return response.toBuilder();
                 });
@@ -159,8 +172,10 @@ final class KeySpaceReads {
                 Permissions.NONE,
                 (reader, _, _) -> {
                     List<Listed> leases = new ArrayList<>();
+                    ReadBudget budget = newBudget();
                     reader.forEachLease((lease, id) -> {
                         if (isAccessible(lease)) {
+                            budget.chargeBytes(LISTED_LEASE_BYTES);
                             leases.add(new Listed(id, lease.deadline().regionTimeMillis()));
                         }
                     });
@@ -232,14 +247,29 @@ final class KeySpaceReads {
             }
             return response.build().toByteString();
         } catch (ReadBudget.ExceededException _) {
-            return responseTooLarge().toResponse().toByteString();
+            return budgetBytes == MAX_RESPONSE_BYTES
+                    ? responseTooLarge().toResponse().toByteString()
+                    : runLarge(query, storage, region);
         } catch (EtcdException e) {
             return e.toResponse().toByteString();
         }
     }
 
-    private static ReadBudget newBudget() {
-        return new ReadBudget(Long.MAX_VALUE, MAX_RESPONSE_BYTES);
+    private ByteString runLarge(Query query, ExtensionReader storage, RegionPeer region) {
+        if (!largeReads.tryAcquire()) {
+            throw RegionErrors.serverIsBusy();
+        }
+        try {
+            budgetBytes = MAX_RESPONSE_BYTES;
+            return run(query, storage, region);
+        } finally {
+            budgetBytes = ORDINARY_BYTES;
+            largeReads.release();
+        }
+    }
+
+    private ReadBudget newBudget() {
+        return new ReadBudget(Long.MAX_VALUE, budgetBytes);
     }
 
     private static EtcdException responseTooLarge() {

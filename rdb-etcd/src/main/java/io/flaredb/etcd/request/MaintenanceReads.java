@@ -1,7 +1,7 @@
 package io.flaredb.etcd.request;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.proto.AlarmResponse;
@@ -29,7 +29,6 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     private static final int MIN_SIZE_BYTES = 4_096;
 
     private static final int HASH_PAGE_BYTES = 4 << 20;
-    private static final ByteString ALL_KEYS = ByteString.copyFrom(new byte[1]);
 
     /** Describes the replica that executes the read. */
     ExtensionOperation status() {
@@ -106,7 +105,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                     long[] sizeBytes = {0};
                     reader.scan(
                             page.getStartKey(),
-                            ALL_KEYS,
+                            KeySpaceLayout.ZERO_BYTE,
                             ChangePosition.after(revision),
                             ReadBudget.unlimited(),
                             version -> {

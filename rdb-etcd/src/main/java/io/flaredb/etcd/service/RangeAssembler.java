@@ -5,6 +5,7 @@ import com.google.common.cache.CacheBuilder;
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
@@ -24,13 +25,15 @@ import java.util.concurrent.atomic.AtomicLong;
 final class RangeAssembler {
     private static final int COUNT_CACHE_BYTES = 1 << 20;
     private static final int COUNT_OVERHEAD_BYTES = 200;
-    private static final ByteString ZERO = ByteString.copyFrom(new byte[1]);
+
+    /** All key spaces share the heap. */
+    private static final AtomicLong ASSEMBLED_BYTES = new AtomicLong();
 
     private record CountedRange(ByteString key, ByteString rangeEnd, long revision) {}
 
     private final KeySpaceClient keySpace;
     private final long maxBytes;
-    private final AtomicLong assembledBytes = new AtomicLong();
+
     private final Cache<CountedRange, Long> counts =
             CacheBuilder.newBuilder()
                     .maximumWeight(COUNT_CACHE_BYTES)
@@ -104,7 +107,7 @@ final class RangeAssembler {
             return first.getResumeKey().isEmpty()
                     ? CompletableFuture.completedFuture(finish())
                     : Futures.started(() -> continueAfter(first))
-                            .whenComplete((_, _) -> assembledBytes.addAndGet(-heldBytes));
+                            .whenComplete((_, _) -> ASSEMBLED_BYTES.addAndGet(-heldBytes));
         }
 
         private CompletableFuture<RangeResponse> continueAfter(KeySpaceResponse page) {
@@ -134,7 +137,7 @@ final class RangeAssembler {
 
         private void hold(int sizeBytes) {
             heldBytes += sizeBytes;
-            if (assembledBytes.addAndGet(sizeBytes) > maxBytes) {
+            if (ASSEMBLED_BYTES.addAndGet(sizeBytes) > maxBytes) {
                 throw heldBytes > maxBytes
                         ? EtcdException.limitExceeded(
                                 "the response exceeds %d bytes; set a limit, or give the node a larger heap"
@@ -151,7 +154,7 @@ final class RangeAssembler {
                                 ByteString.copyFrom(
                                         response.getKvs(returned - 1)
                                                 .getKey()
-                                                .concat(ZERO)
+                                                .concat(KeySpaceLayout.ZERO_BYTE)
                                                 .toByteArray()),
                                 ByteString.copyFrom(request.getRangeEnd().toByteArray()),
                                 revision),

@@ -39,13 +39,15 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     private static final RequestContext PROBE = KeySpaceClient.asNode(Duration.ofSeconds(3));
 
     private final KeySpaceClient keySpace;
+    private final int maxStreams;
     private final StreamRegistry all = new StreamRegistry(STOPPED);
     private final StreamRegistry needingLeader = new StreamRegistry(EtcdError.NO_LEADER.status());
     private final AtomicInteger probesSinceSuccess = new AtomicInteger();
     private final AtomicBoolean probing = new AtomicBoolean();
     private volatile boolean closed;
 
-    public StreamTerminator(KeySpaceClient keySpace) {
+    public StreamTerminator(KeySpaceClient keySpace, int maxStreams) {
+        this.maxStreams = maxStreams;
         this.keySpace = keySpace;
     }
 
@@ -57,8 +59,12 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
-        if (call.getMethodDescriptor().getType() == MethodDescriptor.MethodType.UNARY
-                || !"true".equals(headers.get(HAS_LEADER))) {
+        boolean isUnary = call.getMethodDescriptor().getType() == MethodDescriptor.MethodType.UNARY;
+        if (!isUnary && all.size() >= maxStreams) {
+            call.close(EtcdError.TOO_MANY_REQUESTS.status(), new Metadata());
+            return new ServerCall.Listener<>() {};
+        }
+        if (isUnary || !"true".equals(headers.get(HAS_LEADER))) {
             return all.interceptCall(call, headers, next);
         }
         if (probing.compareAndSet(false, true)) {

@@ -1,6 +1,5 @@
 package io.flaredb.etcd.watch;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -18,7 +17,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Admits the watchers of one stream, and assigns their IDs as etcd does. */
 final class WatcherRegistry {
-    private static final ByteString LOWEST_KEY = ByteString.copyFrom(new byte[1]);
     private static final int MAX_COMPACTED_IDS = 256;
 
     /** A watcher counts once more against {@code --max-watches} for each such part of its keys. */
@@ -57,7 +55,7 @@ final class WatcherRegistry {
             WatchCreateRequest request, KeySpaceState state, Consumer<EtcdWatcher> onPending) {
         KeyRange range =
                 KeySpaceLayout.rangeOf(
-                        request.getKey().isEmpty() ? LOWEST_KEY : request.getKey(),
+                        request.getKey().isEmpty() ? KeySpaceLayout.ZERO_BYTE : request.getKey(),
                         request.getRangeEnd());
         authorize(range);
         if (range.isEmpty()) {

@@ -7,6 +7,7 @@ import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
@@ -19,6 +20,7 @@ import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.Compare;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
@@ -55,11 +57,19 @@ class EtcdStateMachineTest {
             new KeySpaceLayout(Namespace.of(KeySpaceLayout.TYPE, "test"));
 
     /**
-     * Allows three one-byte keys per deletion, two scanned keys, and two changes per sweep step.
+     * Allows three deleted and ten compared keys per entry, two scanned keys, and two changes per
+     * sweep step.
      */
     private static final ApplyLimits TINY =
             new ApplyLimits(
-                    3 * (DeleteAllowance.KEY_OVERHEAD_BYTES + 1), 2, 1_000, 1_000, 2, 1_000, 2);
+                    3 * EntryAllowance.costOfDeleting(ByteString.copyFromUtf8("a")),
+                    10,
+                    2,
+                    1_000,
+                    1_000,
+                    2,
+                    1_000,
+                    2);
 
     private StorageEngine engine;
     private long index;
@@ -168,7 +178,11 @@ class EtcdStateMachineTest {
                                 new TxnRunner(reader(), null, revision, ReadBudget.unlimited())
                                         .run(
                                                 txn.build(),
-                                                TxnPlan.of(txn.build(), reader(), revision)))
+                                                TxnPlan.of(
+                                                        txn.build(),
+                                                        reader(),
+                                                        revision,
+                                                        ReadBudget.unlimited())))
                         .getTxn();
 
         assertThat(revision).isEqualTo(4);
@@ -184,7 +198,7 @@ class EtcdStateMachineTest {
         putKeys(0, "a", "b", "c", "d");
 
         assertThat(apply(request().setDeleteRange(delete("a", "z"))).getError().getMessage())
-                .contains("delete smaller ranges");
+                .contains("use smaller ranges");
         assertThat(read(state().getRevision())).hasSize(4);
     }
 
@@ -200,6 +214,57 @@ class EtcdStateMachineTest {
         assertThat(responses.getFirst().getDeleteRange().getDeleted()).isEqualTo(2);
         assertThat(responses.getLast().getError().getMessage())
                 .isEqualTo("etcdserver: too many requests");
+    }
+
+    @Test
+    void valuesThatPutsKeepCountAgainstTheLimitOfTheirEntry() {
+        apply(request().setPut(put("a", "v".repeat(400))));
+        var keep = request().setPut(put("a", "").setIgnoreValue(true));
+
+        assertThat(applyEntry(keep, keep))
+                .extracting(each -> each.getError().getMessage())
+                .containsExactly("", "etcdserver: too many requests");
+    }
+
+    @Test
+    void longKeysCountSeveralTimesAgainstTheLimit() {
+        putKeys(0, "a".repeat(400));
+
+        assertThat(apply(request().setDeleteRange(delete("a", "b"))).getError().getMessage())
+                .contains("use smaller ranges");
+    }
+
+    @Test
+    void rejectsComparisonsThatReadTooManyKeys() {
+        putKeys(0, "a", "b", "c", "d", "e", "f");
+        var all =
+                Compare.newBuilder()
+                        .setKey(ByteString.copyFromUtf8("a"))
+                        .setRangeEnd(ByteString.copyFromUtf8("z"))
+                        .setVersion(1);
+        var txn =
+                TxnRequest.newBuilder()
+                        .addCompare(all)
+                        .addSuccess(RequestOp.newBuilder().setRequestPut(put("z", "")));
+
+        assertThat(apply(request().setTxn(txn)).getTxn().getSucceeded()).isTrue();
+        assertThat(apply(request().setTxn(txn.addCompare(all))).getError().getMessage())
+                .contains("read too many keys");
+    }
+
+    @Test
+    void compactionDuringASweepWaitsForItsOwnDelay() {
+        putKeys(0, "a", "a", "a");
+        apply(compact(2));
+        timeMillis += 3_001;
+        apply(compact(4));
+
+        while (state().getSweepDeadlineMs() != 0 && state().getSweepDeadlineMs() < timeMillis) {
+            apply(sweep());
+        }
+
+        assertThat(state().getSweepRevision()).isEqualTo(2);
+        assertThat(state().getSweepDeadlineMs()).isEqualTo(timeMillis + 3_000);
     }
 
     @Test

@@ -153,6 +153,20 @@ class JsonGatewayTest {
     }
 
     @Test
+    void rejectsNumbersThatWouldTakeLongToParse() throws Exception {
+        String digits = "9".repeat(100);
+        for (String number : List.of(digits, '"' + digits + '"', '[' + digits + ']', "1e999")) {
+            String range = "{\"key\":\"YQ==\",\"minModRevision\":" + number + "}";
+            assertThat(
+                            post("/v3/kv/txn", "{\"success\":[{\"request_range\":" + range + "}]}")
+                                    .body())
+                    .contains("min_mod_revision has more than 32 characters");
+        }
+        assertThat(post("/v3/kv/range", "{\"key\":\"" + digits + "\"}").statusCode())
+                .isEqualTo(200);
+    }
+
+    @Test
     void healthReportsAnAlarm() throws Exception {
         assertThat(fetch("/version").body())
                 .isEqualTo("{\"etcdserver\":\"3.5.16\",\"etcdcluster\":\"3.5.0\"}");

@@ -208,6 +208,7 @@ public final class RangeChangeCoordinator implements AutoCloseable {
                             target,
                             proposer -> {
                                 checkCanChange(target);
+                                checkKeepsNamespaceApart(target.range().startInclusive());
                                 checkKeepsNamespaceApart(target.range().endExclusive());
                                 return merges.merge(proposer, source);
                             });

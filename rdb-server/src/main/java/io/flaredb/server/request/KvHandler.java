@@ -9,6 +9,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
@@ -177,6 +178,22 @@ public final class KvHandler {
             forward(method, request, operation, inFlight);
         } else {
             executeInRegion(target, operation, inFlight);
+        }
+    }
+
+    /**
+     * Applies the {@link AccessRule} of an extension's unary RPC to a command of a batch stream.
+     *
+     * @return null if the sender may use the method
+     */
+    public @Nullable RequestFailure findDenial(KvMethod<?, ?> method, CallerIdentity sender) {
+        try {
+            if (method == KvMethod.EXTENSION_GET || method == KvMethod.EXTENSION_WRITE) {
+                authorizer.requireClusterAdmin(method, sender);
+            }
+            return null;
+        } catch (RequestDeniedException e) {
+            return RequestFailure.of(e);
         }
     }
 

@@ -77,9 +77,10 @@ final class ReadHandler {
             T response;
             try {
                 response = source.apply(region);
-            } catch (RegionException e) {
-                region.checkDataUnchanged(
-                        snapshotInstalls, epochVersion); // a merge moves the pins of snapshots
+            } catch (RegionException | DataCorruptionException e) {
+                // A merge moves the pins of snapshots, and an install replaces entries that refer
+                // to others.
+                region.checkDataUnchanged(snapshotInstalls, epochVersion);
                 throw e;
             }
             checkNotRestoring();

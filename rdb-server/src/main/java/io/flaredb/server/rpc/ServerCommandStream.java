@@ -9,6 +9,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
 import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.Status;
@@ -170,11 +171,13 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     private <Q, R> void dispatch(KvMethod<Q, R> method, BatchCommand command) {
         KvMethod.Batching<Q, R> batching = Objects.requireNonNull(method.batching());
-        handler.execute(
-                method,
-                batching.unwrapRequest(command),
-                this,
-                new StreamResponder<>(this, command.getId(), batching));
+        var responder = new StreamResponder<>(this, command.getId(), batching);
+        RequestFailure denial = handler.findDenial(method, caller);
+        if (denial == null) {
+            handler.execute(method, batching.unwrapRequest(command), this, responder);
+        } else {
+            responder.fail(denial);
+        }
     }
 
     /** The client has cancelled the stream. {@link #onCallClosed} follows. */

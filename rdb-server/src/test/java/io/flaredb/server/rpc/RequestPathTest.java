@@ -15,6 +15,7 @@ import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CommitRequest;
+import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
@@ -252,6 +253,15 @@ class RequestPathTest {
                                 KvMethod.TXN_FINISH,
                                 requestThatAccessesSecret(KvMethod.TXN_FINISH)))
                 .isFalse();
+    }
+
+    @Test
+    void batchStreamDeniesExtensionRequestsToOrdinaryUsers() {
+        grantOnly(ByteString.EMPTY, Permission.PERMISSION_READ);
+        for (var method : List.of(KvMethod.EXTENSION_GET, KvMethod.EXTENSION_WRITE)) {
+            assertThat(isAllowed(Transport.STREAM, method, ExtensionRequest.getDefaultInstance()))
+                    .isFalse();
+        }
     }
 
     @Test

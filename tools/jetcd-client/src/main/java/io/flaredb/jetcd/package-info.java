@@ -1,4 +1,4 @@
-/** A program for EtcdClientsIT that uses jetcd with the library versions that jetcd declares. */
+/** A program for EtcdClientsIT that uses jetcd with its own dependency versions. */
 @NullMarked
 package io.flaredb.jetcd;
 
