@@ -149,6 +149,7 @@ class EtcdBackupTest {
     }
 
     @Test
+    @Tag("full")
     void everyRestoreMovesTheRevisionForward() {
         Node source = start();
         source.write("a", "1", 0);
@@ -193,6 +194,7 @@ class EtcdBackupTest {
     }
 
     @Test
+    @Tag("full")
     void aRepeatedRestoreDiscardsTheUnfinishedOneAndItsLeasesExpire() {
         Node source = start();
         source.write("kept", "", 0);

@@ -20,6 +20,9 @@ final class HistorySweeper {
     /** The client waits for the sweep, but the watchers that keep up must read their events. */
     private static final long PHYSICAL_DELAY_MILLIS = 200;
 
+    /** Leaves the apply thread to the writes of clients. */
+    private static final long STEP_PAUSE_MILLIS = 50;
+
     private final KeySpaceUpdate update;
     private final KeySpaceState.Builder state;
 
@@ -70,10 +73,7 @@ final class HistorySweeper {
                         : ChangePosition.of(changes.getLast()).next();
         state.setSweepRevision(next.revision())
                 .setSweepOrdinal(next.ordinal())
-                .setSweepDeadlineMs(
-                        isDone
-                                ? 0
-                                : Math.min(state.getSweepDeadlineMs(), update.regionTimeMillis()));
+                .setSweepDeadlineMs(isDone ? 0 : update.regionTimeMillis() + STEP_PAUSE_MILLIS);
         if (isDone && target < state.getCompactRevision()) {
             schedule(DELAY_MILLIS);
         }

@@ -137,8 +137,7 @@ public final class KeySpaceClient {
                     throw EtcdException.isLimit(status)
                             ? new EtcdException(
                                     Status.UNKNOWN.withDescription(
-                                            status.getDescription()
-                                                    + "; the write has been applied"))
+                                            "flaredb: the write has been applied, but its response is too large; request fewer entries or no previous values"))
                             : EtcdError.TIMED_OUT.exception();
                 });
     }
@@ -176,6 +175,14 @@ public final class KeySpaceClient {
         return outcome;
     }
 
+    /** Returns whether this store has a replica of the key space that knows a leader. */
+    boolean knowsLeader() {
+        return node.regions().stream()
+                .anyMatch(region ->
+                        region.range().contains(namespace.prefix())
+                                && region.state().leader() != null);
+    }
+
     private KeySpaceResponse unwrap(ExtensionResponse envelope) {
         if (envelope.getTerm() > term.get()) {
             term.accumulateAndGet(envelope.getTerm(), Math::max);
@@ -188,12 +195,13 @@ public final class KeySpaceClient {
         return response;
     }
 
-    private static Status statusOf(RequestFailure failure) {
+    private Status statusOf(RequestFailure failure) {
         return switch (failure.code()) {
             case INVALID_ARGUMENT -> Status.INVALID_ARGUMENT.withDescription(failure.message());
             case UNAUTHENTICATED -> EtcdError.INVALID_AUTH_TOKEN.status();
             case PERMISSION_DENIED -> EtcdError.PERMISSION_DENIED.status();
-            case UNAVAILABLE -> EtcdError.NO_LEADER.status();
+            case UNAVAILABLE ->
+                    (knowsLeader() ? EtcdError.TIMED_OUT : EtcdError.NO_LEADER).status();
             case UNKNOWN, ABORTED -> EtcdError.TIMED_OUT.status();
             case RESOURCE_EXHAUSTED -> EtcdError.TOO_MANY_REQUESTS.status();
             case FAILED_PRECONDITION ->

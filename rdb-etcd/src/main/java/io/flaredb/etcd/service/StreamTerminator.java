@@ -87,7 +87,8 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
             return;
         }
         NEXT_PROBE.execute(this::probe);
-        if (needingLeader.isEmpty() && !isLeaderless()) {
+        // A leader that applies a large write serves no reads meanwhile.
+        if ((needingLeader.isEmpty() && !isLeaderless()) || keySpace.knowsLeader()) {
             probesSinceSuccess.set(0);
             return;
         }

@@ -91,7 +91,8 @@ final class HistoryFeed {
             onAdvance.run();
             return;
         }
-        boolean withPrevious = watchersOfPrevious > 0;
+        // Within a large revision, the values of deleted keys would delay all watchers of the node.
+        boolean withPrevious = watchersOfPrevious > 0 && end.ordinal() == 0;
         client.page(
                 HistoryRequest.newBuilder()
                         .setFromRevision(end.revision())

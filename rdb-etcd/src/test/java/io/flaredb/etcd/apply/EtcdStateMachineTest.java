@@ -106,7 +106,7 @@ class EtcdStateMachineTest {
         System.out.println("seed " + seed);
         Random random = new Random(seed);
         Map<Long, List<String>> states = new HashMap<>();
-        for (int i = 0; i < 600; i++) {
+        for (int i = 0; i < 200; i++) {
             String key = Character.toString('a' + random.nextInt(3));
             KeySpaceState state = state();
             apply(

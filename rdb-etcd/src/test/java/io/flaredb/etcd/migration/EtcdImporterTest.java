@@ -39,6 +39,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -155,6 +156,7 @@ class EtcdImporterTest {
     }
 
     @Test
+    @Tag("full")
     void leasesStartOnlyAfterTheImport() {
         grant(7, 2);
         write(source, put("leased", "").setLease(7));
@@ -170,6 +172,7 @@ class EtcdImporterTest {
     }
 
     @Test
+    @Tag("full")
     void theKeysOfAnEndedLeaseExpireAndASupersededImportFails() {
         Namespace namespace = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME);
         ImportTarget older = new ImportTarget(ExtensionClient.of(db), namespace, 1, 5);

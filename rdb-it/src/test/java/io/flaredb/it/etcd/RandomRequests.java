@@ -51,7 +51,7 @@ final class RandomRequests {
     }
 
     long lease() {
-        return 1 + random.nextInt(LEASES);
+        return 1L + random.nextInt(LEASES);
     }
 
     /** Returns a recent revision, which may be compacted or in the future. */
