@@ -49,7 +49,8 @@ class RaftLogOpenerTest {
                         "expiry",
                         "leases",
                         "transactions",
-                        "history");
+                        "history",
+                        "extensions");
         assertThat(columnFamilies(dir.resolve("raft")))
                 .containsExactlyInAnyOrder("default", "raft_log", "raft_state");
         assertThat(dir.resolve("raft-log")).doesNotExist();
