@@ -309,6 +309,14 @@ public final class StoreNode implements AutoCloseable {
         return 0;
     }
 
+    /** Tells the placement driver, with the next heartbeats, whether replicas are catching up. */
+    void setCatchingUp(boolean value) {
+        StoreRuntime current = runtime;
+        if (current != null) {
+            current.heartbeatTask().setCatchingUp(value);
+        }
+    }
+
     /**
      * Checks that the placement driver would accept this store at an address. Changes nothing.
      *

@@ -440,7 +440,9 @@ public final class StoreServer implements AutoCloseable {
         Level level = Level.INFO; // catching up normally takes a few seconds
         long nextLogNanos = System.nanoTime() + LOG_WAIT_AFTER_NANOS;
         while (!failed.get() && !Thread.currentThread().isInterrupted()) {
-            if (check.isReady()) {
+            boolean isReady = check.isReady();
+            node.setCatchingUp(!isReady);
+            if (isReady) {
                 return true;
             }
             server.setWaitingFor(check.describePending());

@@ -437,6 +437,9 @@ public final class PlacementDriver implements AutoCloseable {
         if (request.getStalled() || !request.getStats().getImpairment().isEmpty()) {
             steps.stability().failed(store.id());
         }
+        if (request.getCatchingUp()) {
+            steps.stability().catchingUp(store.id());
+        }
         liveness.recordHeartbeat(request.getStoreId());
         regionStats.update(request);
     }

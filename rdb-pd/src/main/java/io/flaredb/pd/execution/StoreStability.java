@@ -41,6 +41,11 @@ public final class StoreStability {
         avoid(storeId, isFlapping ? PENALTY : SETTLING_TIME);
     }
 
+    /** Records that a store has started, and is not ready yet. */
+    public void catchingUp(long storeId) {
+        avoid(storeId, SETTLING_TIME);
+    }
+
     /** Records that a store is stalled, or has failed to receive a replica or a leadership. */
     public void failed(long storeId) {
         avoid(storeId, PENALTY);

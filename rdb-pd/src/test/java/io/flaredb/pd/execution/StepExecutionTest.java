@@ -57,6 +57,7 @@ class StepExecutionTest {
     private final Set<Long> running = new TreeSet<>();
     private final Set<Long> rejecting = new HashSet<>();
     private final Set<Long> stalled = new HashSet<>();
+    private final Set<Long> catchingUp = new HashSet<>();
     private final List<SimulatedRegion> regions = new ArrayList<>();
     private final List<String> changes = new ArrayList<>();
     private boolean copying; // all additions are in progress
@@ -237,6 +238,7 @@ class StepExecutionTest {
                 driver.storeHeartbeat(
                         heartbeat(driver.clusterId(), store).toBuilder()
                                 .setStalled(stalled.contains(store))
+                                .setCatchingUp(catchingUp.contains(store))
                                 .build());
             }
             List.copyOf(regions).forEach(SimulatedRegion::tick);
@@ -448,6 +450,17 @@ class StepExecutionTest {
         run(20);
         assertThat(leadersOn(1)).isZero();
         stalled.clear();
+        runUntil(() -> leadersOn(1) == 1);
+    }
+
+    @Test
+    void returnsLeadersToAStoreOnlyAfterItHasCaughtUp() {
+        start(3, "g", "p");
+        catchingUp.add(1L);
+        regions.getFirst().electOther();
+        run(30);
+        assertThat(leadersOn(1)).isZero();
+        catchingUp.clear();
         runUntil(() -> leadersOn(1) == 1);
     }
 

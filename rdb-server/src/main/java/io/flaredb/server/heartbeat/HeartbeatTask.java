@@ -122,6 +122,7 @@ public final class HeartbeatTask implements Runnable {
     private long lastMaintenanceNanos;
     private volatile RegionSettings settings = RegionSettings.getDefaultInstance();
     private volatile boolean autoSplit;
+    private volatile boolean catchingUp;
 
     /** The latest term in which this store led a region, and when that term was first observed. */
     private record Leadership(long term, long nanos) {}
@@ -229,6 +230,11 @@ public final class HeartbeatTask implements Runnable {
         }
     }
 
+    /** Sets whether the heartbeats report that the replicas are catching up. Thread-safe. */
+    public void setCatchingUp(boolean value) {
+        catchingUp = value;
+    }
+
     /** Reporting thousands of new regions takes a while. */
     private void reportStoreIfOverdue() {
         if (clock.nanoTime() - lastHeartbeatNanos >= MAX_HEARTBEAT_GAP_NANOS) {
@@ -292,6 +298,7 @@ public final class HeartbeatTask implements Runnable {
                         .setAddress(address)
                         .setVersion(ClusterVersion.LOCAL)
                         .setStalled(isStalled.getAsBoolean())
+                        .setCatchingUp(catchingUp)
                         .setIncarnation(incarnation)
                         .setPolicyRevision(policy.revision())
                         .addAllLeaderlessRegionIds(leaderlessRegionIds())
