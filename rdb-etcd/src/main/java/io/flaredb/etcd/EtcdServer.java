@@ -88,6 +88,7 @@ public final class EtcdServer implements AutoCloseable {
                                 services,
                                 keySpace,
                                 new RpcMetrics(environment.meterRegistry()),
+                                store.responseBudget(),
                                 gatewayLimits),
                         STOP_GRACE);
         try {

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.gateway;
 
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
@@ -47,16 +48,20 @@ record EtcdProbes(KeySpaceClient keySpace) {
                         : keySpace.execute(ALARMS, KeySpaceClient.AS_NODE))
                 .handle((response, error) -> {
                     if (error != null) {
-                        return healthReply(
-                                Status.fromThrowable(error).getCode() == Status.Code.UNAVAILABLE
-                                        ? "RAFT NO LEADER"
-                                        : "RANGE ERROR");
+                        return healthReply(problemOf(Status.fromThrowable(error)));
                     }
                     return healthReply(
                             ignoresSpace || response.getAlarm().getAlarmsCount() == 0
                                     ? ""
                                     : "ALARM NOSPACE");
                 });
+    }
+
+    private static String problemOf(Status status) {
+        if (MvccReader.IMPORTING.equals(status.getDescription())) {
+            return "IMPORT NOT FINISHED";
+        }
+        return status.getCode() == Status.Code.UNAVAILABLE ? "RAFT NO LEADER" : "RANGE ERROR";
     }
 
     private static HttpReply healthReply(String problem) {

@@ -2,6 +2,7 @@ package io.flaredb.etcd.gateway;
 
 import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.server.rpc.ResponseMemoryBudget;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Metadata;
@@ -38,6 +39,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private final Attributes transport;
     private final RequestBody body;
     private final HttpResponder responder;
+    private final ResponseMemoryBudget budget;
     private final Consumer<Status> onEnded;
     private final boolean streamsResponses;
     private final Context.CancellableContext context = Context.ROOT.withCancellation();
@@ -52,6 +54,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private @Nullable Status result; // not null once the call is closed
 
     /**
+     * @param budget counts a unary response in JSON, which is larger than its message
      * @param onEnded receives the status after the response has been sent or dropped
      */
     GatewayCall(
@@ -59,12 +62,14 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
             Attributes transport,
             RequestBody body,
             HttpResponder responder,
+            ResponseMemoryBudget budget,
             Consumer<Status> onEnded) {
         this.method = method;
         this.transport = transport;
         this.body = body;
         this.requests = body.read();
         this.responder = responder;
+        this.budget = budget;
         this.onEnded = onEnded;
         this.streamsResponses = !method.getType().serverSendsOneMessage();
     }
@@ -127,6 +132,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
         onLoop(() -> {
             if (!streamsResponses) {
                 unaryResponse = json;
+                budget.reserve(sizeBytes);
+                responder.ended().addListener(_ -> budget.release(sizeBytes));
             } else if (result == null) {
                 responder.sendPart(HttpResponseStatus.OK, json).addListener(_ -> onSent(sizeBytes));
             }

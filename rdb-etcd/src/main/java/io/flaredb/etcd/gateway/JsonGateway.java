@@ -6,6 +6,7 @@ import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.monitor.RpcMetrics;
+import io.flaredb.server.rpc.ResponseMemoryBudget;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Metadata;
@@ -41,6 +42,7 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     private final GatewayRoutes routes;
     private final EtcdProbes probes;
     private final RpcMetrics metrics;
+    private final ResponseMemoryBudget responseBudget;
     private final GatewayLimits limits;
     private final AtomicLong totalBodyBytes = new AtomicLong();
 
@@ -48,10 +50,12 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
             List<? extends BindableService> services,
             KeySpaceClient keySpace,
             RpcMetrics metrics,
+            ResponseMemoryBudget responseBudget,
             GatewayLimits limits) {
         this.routes = new GatewayRoutes(services);
         this.probes = new EtcdProbes(keySpace);
         this.metrics = metrics;
+        this.responseBudget = responseBudget;
         this.limits = limits;
     }
 
@@ -137,6 +141,7 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
                         transport,
                         exchange.body(),
                         exchange.responder(),
+                        responseBudget,
                         metrics.start(method.getMethodDescriptor()))
                 .start(handler, headers);
     }

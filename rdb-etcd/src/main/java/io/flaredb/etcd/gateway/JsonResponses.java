@@ -1,17 +1,18 @@
 package io.flaredb.etcd.gateway;
 
 import com.google.gson.JsonObject;
+import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.util.JsonFormat;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpResponseStatus;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.OutputStreamWriter;
 import java.io.UncheckedIOException;
 import java.io.Writer;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
@@ -26,7 +27,7 @@ final class JsonResponses {
     private JsonResponses() {}
 
     static ByteBuf message(Message message, boolean inStream) {
-        var bytes = new ByteArrayOutputStream();
+        ByteString.Output bytes = ByteString.newOutput(); // grows without copying
         try (Writer out = new OutputStreamWriter(bytes, StandardCharsets.UTF_8)) {
             out.write(inStream ? "{\"result\":" : "");
             PRINTER.appendTo(message, out);
@@ -34,7 +35,8 @@ final class JsonResponses {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        return Unpooled.wrappedBuffer(bytes.toByteArray());
+        return Unpooled.wrappedBuffer(
+                bytes.toByteString().asReadOnlyByteBufferList().toArray(ByteBuffer[]::new));
     }
 
     static ByteBuf error(Status status, boolean inStream) {

@@ -9,6 +9,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.factory.ExtensionClient;
+import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
 import io.flaredb.etcd.proto.ImportedLeases;
@@ -26,7 +27,7 @@ import java.util.List;
  * space serves. Not thread-safe.
  */
 public final class EtcdImporter {
-    private static final int MAX_ENTRY_BYTES = 1_536 * 1_024;
+
     private static final int STEP_BYTES = 512 << 10;
     private static final int STEP_ENTRIES = 2_048;
     private static final int SHOWN_KEY_BYTES = 100;
@@ -133,10 +134,10 @@ public final class EtcdImporter {
         for (Iterator<KeyValue> keys = source.keys(target.revision()); keys.hasNext(); ) {
             KeyValue entry = keys.next();
             int sizeBytes = entry.getKey().size() + entry.getValue().size();
-            if (sizeBytes > MAX_ENTRY_BYTES) {
+            if (sizeBytes > Payloads.MAX_WRITE_BYTES) {
                 throw new RequestRejectedException(
                         "key %s and its value are %d bytes; the maximum is %d"
-                                .formatted(describe(entry), sizeBytes, MAX_ENTRY_BYTES));
+                                .formatted(describe(entry), sizeBytes, Payloads.MAX_WRITE_BYTES));
             }
             if (batchBytes + sizeBytes > STEP_BYTES || batch.size() == STEP_ENTRIES) {
                 flush(batch);

@@ -32,6 +32,10 @@ public final class MvccReader {
      */
     public static final KeyExpiry.Deadline NOT_STARTED = new KeyExpiry.Deadline(1);
 
+    /** The error message of a key space that has only a part of an import. */
+    public static final String IMPORTING =
+            "flaredb: an import into this key space has not finished; wait for it, or repeat flaredb etcd import";
+
     private static final KeySpaceState INITIAL =
             KeySpaceState.newBuilder().setRevision(1).setCompactRevision(-1).build();
 
@@ -82,9 +86,7 @@ public final class MvccReader {
     /** Throws {@link EtcdException} if the key space has only a part of an import. */
     public static void checkNotImporting(KeySpaceStateOrBuilder state) {
         if (state.getImportId() != 0) {
-            throw new EtcdException(
-                    Status.UNAVAILABLE.withDescription(
-                            "flaredb: an import into this key space has not finished; wait for it, or repeat flaredb etcd import"));
+            throw new EtcdException(Status.UNAVAILABLE.withDescription(IMPORTING));
         }
     }
 

@@ -7,6 +7,9 @@ import com.google.protobuf.Parser;
 
 /** Decodes messages without copying their keys and values. */
 public final class Payloads {
+    /** The limit of etcd for the size of a write request. */
+    public static final int MAX_WRITE_BYTES = 1_536 * 1_024;
+
     private Payloads() {}
 
     /**

@@ -66,7 +66,8 @@ public final class EtcdStoreExtension implements StoreExtension {
                 EtcdValidator.check(request.getTxn());
                 yield keyOperation(request, call, reads);
             }
-            case COMPACT -> update(Permissions.ADMIN, call, Kind.DELETE, true, call.payload());
+            case COMPACT ->
+                    update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
             case LEASE_GRANT -> {
                 if (request.getLeaseGrant().getID() == 0) {
                     throw new IllegalArgumentException("lease ID is 0; the node must choose one");
@@ -85,7 +86,7 @@ public final class EtcdStoreExtension implements StoreExtension {
             }
             case HISTORY -> new HistoryQuery(engine, request.getHistory()).toOperation(reads);
             case LEASE_TIME_TO_LIVE -> reads.timeToLive(request.getLeaseTimeToLive());
-            case IMPORT_STEP -> ImportOperations.step(call, request.getImportStep());
+            case IMPORT_STEP -> ImportOperations.step(call, request);
             case IMPORT_READ -> ImportOperations.read(engine, call, request.getImportRead());
             case LEASE_LEASES -> reads.leases();
             case STATE -> reads.state();
@@ -93,7 +94,13 @@ public final class EtcdStoreExtension implements StoreExtension {
             case HASH -> new MaintenanceReads(engine, reads).hash(request.getHash());
             case ALARM ->
                     RequestTraits.changesAlarm(request)
-                            ? update(Permissions.ADMIN, call, Kind.DELETE, false, call.payload())
+                            ? update(
+                                    Permissions.ADMIN,
+                                    request,
+                                    call,
+                                    Kind.DELETE,
+                                    false,
+                                    call.payload())
                             : new MaintenanceReads(engine, reads).alarms();
             case DUE_WORK, REQUEST_NOT_SET ->
                     throw new IllegalArgumentException(
@@ -125,7 +132,7 @@ public final class EtcdStoreExtension implements StoreExtension {
             return reads.transaction(permissions, request);
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
-        return update(permissions, call, kind, false, call.payload());
+        return update(permissions, request, call, kind, false, call.payload());
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {
@@ -137,6 +144,7 @@ public final class EtcdStoreExtension implements StoreExtension {
         var caller = LeaseCaller.newBuilder().setUser(call.user()).setAdmin(call.isAdmin());
         return update(
                 Permissions.NONE,
+                request,
                 call,
                 kind,
                 true,
@@ -145,6 +153,7 @@ public final class EtcdStoreExtension implements StoreExtension {
 
     private static ExtensionOperation update(
             Permissions permissions,
+            KeySpaceRequest request,
             ExtensionCall call,
             Kind kind,
             boolean needsStamp,
@@ -156,6 +165,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
                 result ->
                         ByteStrings.toProto(
-                                result.details().isEmpty() ? result.retained() : result.details()));
+                                result.details().isEmpty() ? result.retained() : result.details()),
+                AdminActions.auditOf(request, call));
     }
 }

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RangeRequest;
@@ -22,7 +23,6 @@ import java.util.Set;
  */
 final class EtcdValidator {
     private static final int MAX_OPERATIONS = 128;
-    private static final int MAX_WRITE_BYTES = 1_536 * 1_024;
 
     /** The keys that a list of operations may put, and the ranges that it may delete. */
     private record Writes(Set<Bytes> puts, KeyRangeSet deletes) {}
@@ -30,7 +30,7 @@ final class EtcdValidator {
     private EtcdValidator() {}
 
     static void checkWriteSize(int sizeBytes) {
-        require(sizeBytes <= MAX_WRITE_BYTES, EtcdError.REQUEST_TOO_LARGE);
+        require(sizeBytes <= Payloads.MAX_WRITE_BYTES, EtcdError.REQUEST_TOO_LARGE);
     }
 
     static void check(RangeRequest range) {

@@ -9,6 +9,7 @@ import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.proto.ImportRead;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
+import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.RangeRequest;
@@ -30,7 +31,8 @@ final class ImportOperations {
 
     private ImportOperations() {}
 
-    static ExtensionOperation step(ExtensionCall call, ImportStep step) {
+    static ExtensionOperation step(ExtensionCall call, KeySpaceRequest request) {
+        ImportStep step = request.getImportStep();
 
         if (step.getId() == 0 || step.getRevision() < 1 || step.getRevision() > MAX_REVISION) {
             throw new IllegalArgumentException(
@@ -51,7 +53,8 @@ final class ImportOperations {
                         Command.Extension.Kind.WRITE,
                         true,
                         Bytes.wrap(call.payload().toByteArray())),
-                result -> ByteStrings.toProto(result.retained()));
+                result -> ByteStrings.toProto(result.retained()),
+                AdminActions.auditOf(request, call));
     }
 
     private static void check(KeyValue entry, long revision) {

@@ -8,11 +8,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.rpc.ResponseMemoryBudget;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.URI;
@@ -207,6 +209,25 @@ class JsonGatewayTest {
                 }
             });
             await().until(() -> post(address, "/v3/kv/range", padded).statusCode() == 200);
+        }
+    }
+
+    @Test
+    void unreadResponseCountsAgainstTheBudgetWithItsSizeInJson() throws Exception {
+        for (int i = 0; i < 9; i++) {
+            space.kv().put(put("big/" + i, "x".repeat(1_000_000)).build());
+        }
+        ResponseMemoryBudget budget = space.cluster().store().responseBudget();
+        long reservedBytes = HeapBudget.UNSENT_RESPONSES.bytes() - 11_000_000;
+        String body = "{\"key\":\"YmlnLw==\",\"range_end\":\"YmlnMA==\"}";
+        budget.reserve(reservedBytes);
+        try {
+            try (Socket _ = send(space.address(), head(body.length()) + body)) {
+                await().until(() -> !budget.hasCapacity());
+            }
+            await().until(budget::hasCapacity);
+        } finally {
+            budget.release(reservedBytes);
         }
     }
 

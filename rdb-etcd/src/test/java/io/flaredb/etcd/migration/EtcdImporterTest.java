@@ -33,6 +33,10 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.StatusException;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -108,7 +112,7 @@ class EtcdImporterTest {
     }
 
     @Test
-    void anImportThatACompactionInterruptsServesNothingAndCanBeRepeated() {
+    void anImportThatACompactionInterruptsServesNothingAndCanBeRepeated() throws Exception {
         write(source, put("gone", ""));
         write(source, put("kept", ""));
 
@@ -135,6 +139,7 @@ class EtcdImporterTest {
                 .hasMessageContaining("has not finished");
         assertThatThrownBy(() -> write(target, put("a", "")))
                 .hasMessageContaining("has not finished");
+        assertThat(health()).contains("IMPORT NOT FINISHED");
         run(SILENT);
         assertThat(entries(all(target).getKvsList())).containsExactly("kept=");
     }
@@ -231,6 +236,13 @@ class EtcdImporterTest {
             throw new AssertionError(e);
         } finally {
             call.cancel("done", null);
+        }
+    }
+
+    private String health() throws Exception {
+        try (HttpClient http = HttpClient.newHttpClient()) {
+            URI uri = URI.create("http://" + target.address() + "/health");
+            return http.send(HttpRequest.newBuilder(uri).build(), BodyHandlers.ofString()).body();
         }
     }
 

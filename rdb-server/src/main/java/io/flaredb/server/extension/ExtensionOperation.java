@@ -6,6 +6,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.region.RegionPeer;
+import io.grpc.Status;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -43,10 +44,22 @@ public sealed interface ExtensionOperation {
             Function<RegionPeer, ByteString> read)
             implements ExtensionOperation {}
 
-    /** A write, which the Raft log orders. */
+    /**
+     * A completed administrative action, for the audit log.
+     *
+     * @param arguments must not contain a secret or a stored value
+     */
+    record AuditEntry(String operation, String arguments, Status result) {}
+
+    /**
+     * A write, which the Raft log orders.
+     *
+     * @param audit describes an administrative action. Null for other writes.
+     */
     record Update(
             Permissions permissions,
             Command.Extension command,
-            Function<CommandResult.Opaque, ByteString> response)
+            Function<CommandResult.Opaque, ByteString> response,
+            @Nullable Function<CommandResult.Opaque, AuditEntry> audit)
             implements ExtensionOperation {}
 }

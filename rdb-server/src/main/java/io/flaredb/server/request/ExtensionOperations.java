@@ -79,7 +79,7 @@ final class ExtensionOperations {
             case ExtensionOperation.Query query when method.kind() == KvMethod.Kind.READ ->
                     read(scope, request.getSerializedSize(), query);
             case ExtensionOperation.Update update when method == methodOf(update.command()) ->
-                    write(scope, request.getRequestId(), update);
+                    write(scope, request.getRequestId(), update, caller);
             case ExtensionOperation.Query _, ExtensionOperation.Update _ ->
                     throw new IllegalArgumentException(
                             "the payload is not a request for " + method.name());
@@ -118,8 +118,9 @@ final class ExtensionOperations {
     }
 
     private KvOperation<ExtensionResponse> write(
-            KeyScope scope, RequestId id, ExtensionOperation.Update update) {
+            KeyScope scope, RequestId id, ExtensionOperation.Update update, CallerIdentity caller) {
         Function<CommandResult.Opaque, ByteString> response = update.response();
+        Function<CommandResult.Opaque, ExtensionOperation.AuditEntry> audit = update.audit();
         Bytes prefix = scope.firstKey();
         return new KvOperation.Write<>(
                 KeyAccess.WRITE,
@@ -127,10 +128,15 @@ final class ExtensionOperations {
                 update.command(),
                 id,
                 0,
-                (result, _) ->
-                        responseOf(
-                                response.apply(ResponseMapper.opaque(result)),
-                                router.findLed(prefix)));
+                (result, _) -> {
+                    CommandResult.Opaque opaque = ResponseMapper.opaque(result);
+                    if (audit != null) {
+                        ExtensionOperation.AuditEntry entry = audit.apply(opaque);
+                        authorizer.audit(
+                                entry.operation(), caller, entry.arguments(), entry.result());
+                    }
+                    return responseOf(response.apply(opaque), router.findLed(prefix));
+                });
     }
 
     private static ExtensionResponse responseOf(ByteString payload, @Nullable RegionPeer region) {

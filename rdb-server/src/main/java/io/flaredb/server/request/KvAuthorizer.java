@@ -125,8 +125,13 @@ final class KvAuthorizer {
      * user.
      */
     void audit(KvMethod<?, ?> method, CallerIdentity caller, String arguments) {
+        audit(method.name(), caller, arguments, Status.OK);
+    }
+
+    /** The same for an operation of an extension, which may have failed. */
+    void audit(String operation, CallerIdentity caller, String arguments, Status result) {
         if (!caller.userName().isEmpty()) {
-            access.audit().finished(caller, method.name(), arguments, Status.OK);
+            access.audit().finished(caller, operation, arguments, result);
         }
     }
 
