@@ -14,6 +14,10 @@ import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.watch.WatchLimits;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
@@ -193,6 +197,52 @@ class WatchAcrossRangeChangeTest {
         Queue<WatchEvent> events = new ConcurrentLinkedQueue<>();
         try (var _ = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
             assertComplete(events);
+        }
+    }
+
+    @Test
+    void cursorSurvivesTwoMergesWithABusierRegionThatHasTrimmedManyKeys(@TempDir Path dir) {
+        stop();
+        var meters = new SimpleMeterRegistry();
+        cluster =
+                LocalCluster.start(
+                        dir,
+                        StoreOptions.defaults()
+                                .withWatchLimits(WatchLimits.DEFAULT.withHistoryBytes(64 << 10))
+                                .withEnvironment(
+                                        ServerEnvironment.DEFAULT.withMeterRegistry(meters)));
+        db = FlareDb.connect(cluster.placementAddress());
+        db.cluster().splitRegion(M);
+        db.cluster().splitRegion(X);
+        WatchCursor trimmed = cursor();
+        for (int i = 0; i < 450; i++) {
+            db.cas().put(utf8("m" + i), Bytes.wrap(new byte[1_024]));
+        }
+        await().atMost(DEADLINE)
+                .until(() -> meters.get("flaredb.watch.history.bytes").gauge().value() <= 64 << 10);
+        WatchCursor cursor;
+        try (Watch watch = db.watches().watch(A, _ -> {})) {
+            cursor = watch.cursor();
+        }
+        put(A, 1);
+
+        mergeAt(0);
+        mergeAt(0);
+
+        Queue<WatchEvent> events = new ConcurrentLinkedQueue<>();
+        try (var _ = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
+            assertComplete(events);
+        }
+        var resynced = new CompletableFuture<KeyRange>();
+        WatchListener listener =
+                event -> {
+                    if (event instanceof WatchEvent.Resync resync) {
+                        resynced.complete(resync.range());
+                    }
+                };
+        try (var _ =
+                db.watches().watch(KeyRange.ALL, WatchOptions.DEFAULT.from(trimmed), listener)) {
+            assertThat(resynced).succeedsWithin(DEADLINE).isEqualTo(new KeyRange(M, X));
         }
     }
 

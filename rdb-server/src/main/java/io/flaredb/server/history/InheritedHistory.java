@@ -44,16 +44,42 @@ final class InheritedHistory {
                         .summary();
         List<Gap> newestFirst =
                 Stream.concat(missing.stream(), summary.gapsIn(range))
+                        .filter(gap -> HistoryPosition.afterEntry(0).isBefore(gap.until()))
                         .sorted(Comparator.comparing(Gap::until).reversed())
                         .toList();
         for (int i = 0; i < newestFirst.size(); i++) {
             Gap gap = newestFirst.get(i);
-            if (i == MAX_GAPS_PER_REGION || gap.range().equals(range)) {
-                gaps.add(new Gap(range, gap.until())); // covers all older ones
+            if (i == MAX_GAPS_PER_REGION) {
+                List<Gap> older = uniteOverlapping(newestFirst.subList(i, newestFirst.size()));
+                gaps.addAll(
+                        older.size() <= MAX_GAPS_PER_REGION
+                                ? older
+                                : List.of(new Gap(range, gap.until())));
                 return;
             }
             gaps.add(gap);
+            if (gap.range().equals(range)) { // it covers all older ones
+                return;
+            }
         }
+    }
+
+    /**
+     * Leaves one gap for each region that an earlier merge has joined. Their positions come from
+     * different logs, so a single gap would invalidate recent cursors of the shorter log.
+     */
+    private static List<Gap> uniteOverlapping(List<Gap> gaps) {
+        List<Gap> united = new ArrayList<>();
+        for (Gap gap :
+                gaps.stream()
+                        .sorted(Comparator.comparing(each -> each.range().startInclusive()))
+                        .toList()) {
+            boolean overlaps =
+                    !united.isEmpty()
+                            && united.getLast().range().contains(gap.range().startInclusive());
+            united.add(overlaps ? united.removeLast().extendedBy(gap) : gap);
+        }
+        return united;
     }
 
     private List<Gap> addNewest(Iterator<HistoryRecord> records, KeyRange range) {

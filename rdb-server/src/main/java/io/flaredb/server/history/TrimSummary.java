@@ -49,6 +49,17 @@ final class TrimSummary {
         Gap within(KeyRange keys) {
             return new Gap(range.intersect(keys), until);
         }
+
+        /** Returns a gap that also covers another one, which starts within this one. */
+        Gap extendedBy(Gap other) {
+            Bytes end = range.endExclusive();
+            boolean endsLater = !end.isEmpty() && other.range.contains(end);
+            return new Gap(
+                    endsLater
+                            ? new KeyRange(range.startInclusive(), other.range.endExclusive())
+                            : range,
+                    Comparators.max(until, other.until));
+        }
     }
 
     /** The region whose history also has the changes before a split. */
