@@ -27,6 +27,7 @@ import java.util.regex.Pattern;
 import org.awaitility.core.ConditionFactory;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
@@ -123,6 +124,7 @@ class ExamplesIT {
     }
 
     @Test
+    @Tag("full")
     void springBootLockPassesToTheSecondProcessWhenTheFirstIsKilled() throws Exception {
         String firstAddress = PortAllocator.address();
         String secondAddress = PortAllocator.address();

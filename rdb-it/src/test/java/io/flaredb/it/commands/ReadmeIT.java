@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,9 +39,18 @@ class ReadmeIT {
 
     @TempDir Path directory;
 
-    @ParameterizedTest
-    @ValueSource(strings = {README, "docs/tutorial.md"})
-    void shellSessionPrintsDocumentedOutput(String document) throws IOException {
+    @Test
+    void shellSessionPrintsDocumentedOutput() throws IOException {
+        assertSessionPrintsDocumentedOutput(README);
+    }
+
+    @Test
+    @Tag("full")
+    void tutorialPrintsDocumentedOutput() throws IOException {
+        assertSessionPrintsDocumentedOutput("docs/tutorial.md");
+    }
+
+    private void assertSessionPrintsDocumentedOutput(String document) throws IOException {
         List<Step> steps = session(document);
         assertThat(steps).hasSizeGreaterThan(8);
         try (SingleNodeCluster cluster = SingleNodeCluster.started(directory)) {
@@ -72,6 +82,7 @@ class ReadmeIT {
     }
 
     /** The first Java block is a template. Each later one is an example, followed by its output. */
+    @Tag("full")
     @ParameterizedTest
     @ValueSource(
             strings = {
