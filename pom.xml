@@ -79,6 +79,9 @@
          empty when it builds FlareDB only to run it. -->
     <flaredb.checks>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.checks>
 
+    <!-- Only -Pquick and -Pfull analyze the tests. An empty value would select flaredb.checks. -->
+    <flaredb.test.checks>-g</flaredb.test.checks>
+
     <!-- Only -Pdist and -Pfull build the release archive. -->
     <flaredb.dist.skip>true</flaredb.dist.skip>
 
@@ -547,12 +550,13 @@
           <configuration>
             <showWarnings>true</showWarnings>
             <parameters>true</parameters>
+            <compilerArgument>${flaredb.checks}</compilerArgument>
+            <testCompilerArgument>${flaredb.test.checks}</testCompilerArgument>
             <compilerArgs>
               <arg>-Xlint:all,-processing,-serial,-classfile,-options,-requires-automatic,-try</arg>
               <arg>-XDcompilePolicy=simple</arg>
               <arg>--should-stop=ifError=FLOW</arg>
               <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
-              <arg>${flaredb.checks}</arg>
               <!-- If Maven runs on JDK 25, it compiles in-process, and .mvn/jvm.config opens the
                    compiler's packages to Error Prone. Otherwise it forks javac for each module with
                    these flags. The forked JVM is too short-lived to benefit from the C2 compiler. -->
@@ -690,6 +694,7 @@
       <properties>
         <test>ArchitectureTest,SourceTreeTest,ConfigReferenceTest,EmbeddedContractTest,RemoteContractTest,io/flaredb/bytes/**/*Test,io/flaredb/kv/**/*Test</test>
         <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
+        <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
       </properties>
       <build>
         <defaultGoal>spotless:check test</defaultGoal>
@@ -716,6 +721,7 @@
       <id>full</id>
       <properties>
         <flaredb.it.excludedTags>none</flaredb.it.excludedTags>
+        <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
         <flaredb.dist.skip>false</flaredb.dist.skip>
       </properties>
       <modules>

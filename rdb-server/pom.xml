@@ -12,6 +12,8 @@
 
   <properties>
     <flaredb.module.name>io.flaredb.server</flaredb.module.name>
+    <!-- Most of these tests wait for elections and timeouts. -->
+    <flaredb.test.classes>5</flaredb.test.classes>
   </properties>
 
   <dependencies>

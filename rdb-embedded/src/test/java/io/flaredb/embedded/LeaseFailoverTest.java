@@ -31,6 +31,7 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
@@ -180,6 +181,7 @@ class LeaseFailoverTest {
 
     /** Scenarios 10 and 11: leader changes neither end a lease early nor keep it forever. */
     @Test
+    @Tag("full")
     void leaseExpiresAfterItsLastRenewalWhileLeadersKeepChanging() {
         LeaseId lease = db.leases().grantUnmanaged(Duration.ofSeconds(2));
         attach(0, lease).join();

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -29,6 +30,7 @@ class NetworkPartitionIT {
     @TempDir Path directory;
 
     @Test
+    @Tag("full")
     void clusterRecoversFromPartitionsAndPacketLoss() {
         VirtualNetwork.missingPrerequisite().ifPresent(Prerequisites::skipOrFail);
         List<String> command = new ArrayList<>(VirtualNetwork.launcher());

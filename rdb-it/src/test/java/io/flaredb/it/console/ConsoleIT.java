@@ -30,6 +30,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.MethodOrderer;
 import org.junit.jupiter.api.Order;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
@@ -252,6 +253,7 @@ class ConsoleIT {
 
     @Test
     @Order(Integer.MAX_VALUE)
+    @Tag("full")
     void anOpenPageReportsEachKilledNode() throws IOException {
         browser.awaitText("The cluster is healthy", "3 of 3 nodes up");
         browser.awaitCount(".chart canvas", 2);

@@ -27,6 +27,7 @@ import java.util.zip.ZipFile;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -132,6 +133,7 @@ class ClientCompatibilityIT {
     }
 
     @Test
+    @Tag("full")
     void runsInOneJarThatHasLostTheServiceFilesOfGrpcCore() throws IOException {
         List<Path> jars = jars(CLIENT, GRPC, GRPC_DEPENDENCIES);
         jars.sort(Comparator.comparing(jar -> jar.toString().contains("grpc-core")));

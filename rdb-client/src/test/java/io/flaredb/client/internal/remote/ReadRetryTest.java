@@ -14,6 +14,7 @@ import io.grpc.Status;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -57,6 +58,7 @@ class ReadRetryTest extends SingleStoreFixture {
      * closed.
      */
     @Test
+    @Tag("full")
     void abandonsConnectionWhoseHandshakeNeverCompletes() throws Exception {
         store.raw.put(KEY, VALUE);
         storeServer.stop();

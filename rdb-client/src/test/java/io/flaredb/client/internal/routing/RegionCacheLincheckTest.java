@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Test;
 
 /** Checks that concurrent operations on the region cache are linearizable. */
 @Tag("lincheck") // runs in a separate JVM; see pom.xml
+@Tag("full")
 class RegionCacheLincheckTest {
     /**
      * A region before and after a split and a membership change, and the other half of the split.

@@ -16,6 +16,7 @@ import org.junit.jupiter.api.Test;
  * and no unnecessary session is created.
  */
 @Tag("lincheck") // runs in a separate JVM; see pom.xml
+@Tag("full")
 class SessionPoolLincheckTest {
     /** The class and its methods are public because Lincheck calls them by reflection. */
     public static class Writes {
