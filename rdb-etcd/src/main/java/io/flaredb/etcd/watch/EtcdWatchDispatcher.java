@@ -3,6 +3,7 @@ package io.flaredb.etcd.watch;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.watch.StreamScheduler;
 import io.flaredb.server.watch.WatchLoop;
 import io.flaredb.server.watch.WatchResources;
 import java.time.Duration;
@@ -21,13 +22,13 @@ import org.jspecify.annotations.Nullable;
  * Schedules the watch streams of one key space in round-robin order, within the store's budget for
  * unsent events.
  *
- * <p>As for native watches, responses are small and stalled streams are reset while half of the
- * budget is in use, and large events wait while all of it is. Public methods are thread-safe.
+ * <p>A {@link StreamScheduler} applies the budget, as for native watches. Incomplete revisions
+ * count against it too. Public methods are thread-safe.
  */
 public final class EtcdWatchDispatcher implements AutoCloseable {
-    private static final int SMALL_PAGE_BYTES = 2 * 1024;
+
     private static final int MAX_CONCURRENT_READS = 4;
-    private static final int STREAMS_PER_ROUND = 1_024;
+
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(1);
 
@@ -37,15 +38,13 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     private final WatchLoop loop = new WatchLoop(this::runRound);
     private final HistoryClient history;
     private final HistoryFeed feed;
+    private final StreamScheduler<EtcdWatchStream> scheduler;
 
     private final Set<EtcdWatchStream> streams = new HashSet<>();
-    private final SequencedSet<EtcdWatchStream> runnable = new LinkedHashSet<>();
-    private final SequencedSet<EtcdWatchStream> waitingForHistory = new LinkedHashSet<>();
-    private final SequencedSet<EtcdWatchStream> waitingForMemory = new LinkedHashSet<>();
-    private final SequencedSet<EtcdWatchStream> waitingForRead = new LinkedHashSet<>();
 
-    /** The streams with unsent responses and the time of their first one, the oldest first. */
-    private final SequencedMap<EtcdWatchStream, Long> sending = new LinkedHashMap<>();
+    private final SequencedSet<EtcdWatchStream> waitingForHistory = new LinkedHashSet<>();
+
+    private final SequencedSet<EtcdWatchStream> waitingForRead = new LinkedHashSet<>();
 
     /** The streams that hold a part of a revision and its size, the oldest first. */
     private final SequencedMap<EtcdWatchStream, Long> assembling = new LinkedHashMap<>();
@@ -59,6 +58,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.keySpace = keySpace;
         this.resources = resources;
         this.limits = limits;
+        this.scheduler = new StreamScheduler<>(resources);
         this.history = new HistoryClient(keySpace, loop, this::onHistoryRead);
         this.feed = new HistoryFeed(history, limits, this::onHistoryRead);
     }
@@ -90,18 +90,22 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         return history;
     }
 
+    StreamScheduler<EtcdWatchStream> scheduler() {
+        return scheduler;
+    }
+
     HistoryFeed feed() {
         return feed;
     }
 
     private long runRound() {
         long now = System.nanoTime();
-        resetStalledStreams(now);
+        scheduler.resetStalled(EtcdWatchStream::reset);
         if (now - intervalStartNanos >= limits.progressInterval().toNanos()) {
             intervalStartNanos = now;
             List.copyOf(streams).forEach(stream -> stream.run(stream::endInterval));
         }
-        for (int i = 0; i < STREAMS_PER_ROUND; i++) {
+        for (int i = 0; i < StreamScheduler.STREAMS_PER_ROUND; i++) {
             if (reads < MAX_CONCURRENT_READS && !waitingForRead.isEmpty()) {
                 reads++;
                 waitingForRead.removeFirst().readPage(() -> reads--);
@@ -117,16 +121,8 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     }
 
     private @Nullable EtcdWatchStream nextStream() {
-        if (!waitingForMemory.isEmpty()) {
-            if (resources.budget().hasCapacity()) {
-                return waitingForMemory.removeFirst();
-            }
-            EtcdWatchStream exempt = exemptStream();
-            if (exempt != null && waitingForMemory.remove(exempt)) {
-                return exempt;
-            }
-        }
-        return runnable.isEmpty() ? null : runnable.removeFirst();
+        EtcdWatchStream exempt = resources.budget().hasCapacity() ? null : exemptStream();
+        return exempt != null && scheduler.cancelWait(exempt) ? exempt : scheduler.next();
     }
 
     /** If incomplete revisions fill the budget, the oldest may exceed it to avoid a deadlock. */
@@ -138,19 +134,9 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
                 : null;
     }
 
-    private void resetStalledStreams(long now) {
-        while (!sending.isEmpty()
-                && resources.budget().isShort()
-                && now - sending.firstEntry().getValue()
-                        >= resources.limits().stallTimeout().toNanos()) {
-            resources.metrics().resets().increment();
-            sending.firstEntry().getKey().reset();
-        }
-    }
-
     void schedule(EtcdWatchStream stream) {
-        if (!waitingForMemory.contains(stream)) {
-            runnable.add(stream);
+        if (!scheduler.isWaitingForMemory(stream)) {
+            scheduler.schedule(stream);
         }
     }
 
@@ -171,9 +157,9 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     }
 
     int pageBytes(EtcdWatchStream stream) {
-        return resources.budget().isShort() && !assembling.containsKey(stream)
-                ? Math.min(SMALL_PAGE_BYTES, limits.pageBytes())
-                : limits.pageBytes();
+        return assembling.containsKey(stream)
+                ? limits.pageBytes()
+                : scheduler.responseBytes(limits.pageBytes());
     }
 
     /** Returns whether a stream may take events. If not, it is scheduled when it may. */
@@ -181,11 +167,10 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         if (resources.budget().hasCapacity()
                 || (assembling.containsKey(stream)
                         ? stream.equals(exemptStream())
-                        : sizeBytes <= 2 * SMALL_PAGE_BYTES)) {
+                        : sizeBytes <= 2 * StreamScheduler.SMALL_RESPONSE_BYTES)) {
             return true;
         }
-        runnable.remove(stream);
-        waitingForMemory.add(stream);
+        scheduler.awaitMemory(stream);
         return false;
     }
 
@@ -197,19 +182,9 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         resources.budget().add(growthBytes);
     }
 
-    void onSending(EtcdWatchStream stream, long sizeBytes) {
-        sending.putIfAbsent(stream, System.nanoTime());
-        resources.budget().add(sizeBytes);
-    }
-
-    void onSent(EtcdWatchStream stream, long sizeBytes) {
-        sending.remove(stream);
-        resources.budget().add(-sizeBytes);
-    }
-
     void remove(EtcdWatchStream stream) {
-        for (var each :
-                List.of(streams, runnable, waitingForHistory, waitingForMemory, waitingForRead)) {
+        scheduler.remove(stream);
+        for (var each : List.of(streams, waitingForHistory, waitingForRead)) {
             each.remove(stream);
         }
     }

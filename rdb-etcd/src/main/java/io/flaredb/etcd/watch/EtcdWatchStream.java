@@ -65,7 +65,6 @@ public final class EtcdWatchStream {
     /** How many current watchers are served before the next page is read. */
     private int currentQuota;
 
-    private long unsentBytes;
     private boolean reading;
     private boolean progressRequested;
     private boolean released;
@@ -132,8 +131,9 @@ public final class EtcdWatchStream {
     /** Handles at most one request, and delivers at most one slice of events. */
     void serve() {
         if (sink.isReady()) {
-            onSent();
-        } else if (unsentBytes >= BURST_BYTES || dispatcher.resources().budget().isShort()) {
+            dispatcher.scheduler().onSent(this);
+        } else if (dispatcher.scheduler().unsentBytes(this) >= BURST_BYTES
+                || dispatcher.resources().budget().isShort()) {
             return;
         }
         if (active == null) {
@@ -404,15 +404,9 @@ public final class EtcdWatchStream {
 
     private void send(WatchResponse.Builder builder) {
         WatchResponse response = builder.build();
-        unsentBytes += response.getSerializedSize();
-        dispatcher.onSending(this, response.getSerializedSize());
+        dispatcher.scheduler().onSending(this, response.getSerializedSize());
         sink.send(response);
         schedule(); // a transport that is still ready does not call onReady()
-    }
-
-    private void onSent() {
-        dispatcher.onSent(this, unsentBytes);
-        unsentBytes = 0;
     }
 
     void reset() {
@@ -424,7 +418,6 @@ public final class EtcdWatchStream {
         released = true;
         List.copyOf(watchers.all()).forEach(this::remove);
         requests.clear();
-        onSent();
         dispatcher.remove(this);
     }
 }

@@ -24,21 +24,20 @@ import org.jspecify.annotations.Nullable;
 /**
  * Sends the responses of all watches of a store, in round-robin order and within a memory budget.
  *
- * <p>A stream has at most one unsent response. While half of the budget is in use, responses are
- * small and stalled streams are reset. While all of it is in use, large events wait. Small events
- * never wait for another stream. All state is confined to the {@link WatchLoop}.
+ * <p>A stream has at most one unsent response. A {@link StreamScheduler} applies the budget. Small
+ * events never wait for another stream. All state is confined to the {@link WatchLoop}.
  */
 final class WatchDispatcher {
     private static final int RESPONSE_BYTES = 256 * 1024;
-    private static final int SMALL_RESPONSE_BYTES = 2 * 1024;
+
     private static final int MAX_CONCURRENT_SCANS = 4;
     private static final int MAX_CONCURRENT_LOADS = 2;
-    private static final int STREAMS_PER_ROUND = 1_024;
+
     private static final long MAX_TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    /** How long a shutdown waits for clients to read their last events. */
     private static final int INFREQUENT_PROGRESS_FACTOR = 10;
 
+    /** How long a shutdown waits for clients to read their last events. */
     private static final Duration SHUTDOWN_GRACE = Duration.ofSeconds(1);
 
     /**
@@ -60,18 +59,15 @@ final class WatchDispatcher {
     private final WatchLimits limits;
     private final WatchMetrics metrics;
     private final UnsentEventBudget budget;
+    private final StreamScheduler<Stream> scheduler;
     private final WatchLoop loop = new WatchLoop(this::runRound);
     private final CompletableFuture<Void> drained = new CompletableFuture<>();
 
     private final Map<LeaderTenure, RegionWatchers> regions = new HashMap<>();
     private final SequencedSet<Stream> streams = new LinkedHashSet<>();
-    private final SequencedSet<Stream> runnable = new LinkedHashSet<>();
-    private final SequencedSet<Stream> waitingForMemory = new LinkedHashSet<>();
+
     private final SequencedSet<Stream> waitingForScan = new LinkedHashSet<>();
     private final SequencedSet<Stream> waitingForLoad = new LinkedHashSet<>();
-
-    /** The streams with an unsent response, the oldest first. */
-    private final SequencedSet<Stream> sending = new LinkedHashSet<>();
 
     private int scans;
     private int loads;
@@ -85,6 +81,7 @@ final class WatchDispatcher {
         this.limits = resources.limits();
         this.metrics = resources.metrics();
         this.budget = resources.budget();
+        this.scheduler = new StreamScheduler<>(resources);
     }
 
     /**
@@ -110,7 +107,7 @@ final class WatchDispatcher {
         if (System.nanoTime() - lastTickNanos >= tickNanos) {
             tick();
         }
-        for (int i = 0; i < STREAMS_PER_ROUND; i++) {
+        for (int i = 0; i < StreamScheduler.STREAMS_PER_ROUND; i++) {
             Stream next = nextStream();
             if (next == null) {
                 regions.values().forEach(RegionWatchers::clearEncoded);
@@ -125,16 +122,14 @@ final class WatchDispatcher {
     }
 
     private @Nullable Stream nextStream() {
-        if (!waitingForMemory.isEmpty() && budget.hasCapacity()) {
-            return waitingForMemory.removeFirst();
-        }
+
         if (!waitingForScan.isEmpty() && canScan()) {
             return waitingForScan.removeFirst();
         }
         if (!waitingForLoad.isEmpty() && loads < MAX_CONCURRENT_LOADS) {
             return waitingForLoad.removeFirst();
         }
-        return runnable.isEmpty() ? null : runnable.removeFirst();
+        return scheduler.next();
     }
 
     private boolean canScan() {
@@ -142,7 +137,7 @@ final class WatchDispatcher {
     }
 
     private int responseBytes() {
-        return budget.isShort() ? SMALL_RESPONSE_BYTES : RESPONSE_BYTES;
+        return scheduler.responseBytes(RESPONSE_BYTES);
     }
 
     private void tick() {
@@ -153,12 +148,7 @@ final class WatchDispatcher {
             region.clearEncoded();
             redirectIfEnded(region);
         }
-        while (budget.isShort()
-                && !sending.isEmpty()
-                && now - sending.getFirst().lastSentNanos >= limits.stallTimeout().toNanos()) {
-            metrics.resets().increment();
-            sending.getFirst().reset();
-        }
+        scheduler.resetStalled(Stream::reset);
         long progressNanos = limits.progressInterval().toNanos();
         long idleNanos = progressNanos - progressNanos / 8;
         Predicate<Stream> isIdle =
@@ -170,7 +160,7 @@ final class WatchDispatcher {
         for (Stream stream :
                 ProgressSweep.next(streams, (double) elapsedNanos / progressNanos, isIdle)) {
             stream.progressDue = true;
-            runnable.add(stream);
+            scheduler.schedule(stream);
         }
     }
 
@@ -241,7 +231,7 @@ final class WatchDispatcher {
         private @Nullable Throwable failure;
 
         private long lastSentNanos = System.nanoTime();
-        private long unsentBytes;
+
         private long pageBytes;
         private boolean confirmed;
         private boolean progressDue;
@@ -264,7 +254,7 @@ final class WatchDispatcher {
 
         private void schedule() {
             if (!released) {
-                runnable.add(this);
+                scheduler.schedule(this);
             }
         }
 
@@ -315,7 +305,7 @@ final class WatchDispatcher {
             if (!sink.isReady()) {
                 return;
             }
-            onSent();
+            scheduler.onSent(this);
             Watcher current = watcher;
             if (failure != null || (current == null && redirect != null)) {
                 release();
@@ -345,7 +335,11 @@ final class WatchDispatcher {
                         current.read(
                                 response, responseBytes(), budget.hasCapacity() || pageBytes > 0);
                 setPageBytes(current.pageBytes());
-                (advanced ? runnable : waitingForMemory).add(this);
+                if (advanced) {
+                    scheduler.schedule(this);
+                } else {
+                    scheduler.awaitMemory(this);
+                }
                 mustRespond |= wasScanning && !current.isScanning(); // a page may be empty
             }
             // Decide now: under constant writes, the watcher has new work when it is next served.
@@ -366,18 +360,10 @@ final class WatchDispatcher {
             confirmed = true;
             progressDue = false;
             lastSentNanos = System.nanoTime();
-            unsentBytes = response.getSerializedSize();
-            budget.add(unsentBytes);
-            sending.add(this);
+            scheduler.onSending(this, response.getSerializedSize());
             metrics.events().increment(response.getEventsCount());
             sink.send(response);
             schedule(); // a transport that is still ready does not call onReady()
-        }
-
-        private void onSent() {
-            budget.add(-unsentBytes);
-            unsentBytes = 0;
-            sending.remove(this);
         }
 
         private void setPageBytes(long bytes) {
@@ -399,7 +385,7 @@ final class WatchDispatcher {
 
         private void load(Watcher current) {
             if (!budget.hasCapacity() && pageBytes == 0) {
-                waitingForMemory.add(this);
+                scheduler.awaitMemory(this);
             } else if (loads == MAX_CONCURRENT_LOADS) {
                 waitingForLoad.add(this);
             } else {
@@ -441,11 +427,10 @@ final class WatchDispatcher {
                 return;
             }
             released = true;
-            onSent();
+            scheduler.remove(this);
             setPageBytes(0);
             streams.remove(this);
-            runnable.remove(this);
-            waitingForMemory.remove(this);
+
             waitingForScan.remove(this);
             waitingForLoad.remove(this);
             admission.release(subscription.caller());
