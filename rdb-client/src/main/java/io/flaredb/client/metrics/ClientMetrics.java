@@ -3,8 +3,8 @@ package io.flaredb.client.metrics;
 /**
  * Receives the measurements of a client. {@link MicrometerMetrics} reports them to Micrometer.
  *
- * <p>An implementation must be thread-safe. Its methods run on network threads, and must neither
- * block nor throw.
+ * <p>An implementation must be thread-safe. Its methods run on network threads, and must not block.
+ * An exception affects no operation; the client logs the first one.
  */
 public interface ClientMetrics {
     /** Discards all measurements. A client with this instance does not read the clock for them. */

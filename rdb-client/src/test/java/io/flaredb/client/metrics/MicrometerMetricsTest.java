@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.reflect.Reflection;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.scripted.ScriptedStore.Step;
@@ -58,6 +59,33 @@ class MicrometerMetricsTest extends SingleStoreFixture {
 
         assertThat(registry.get("flaredb.client.in.flight").gauge().value()).isZero();
         assertThat(registry.get("flaredb.client.retries").counter().count()).isPositive();
+    }
+
+    /** The timer of an operation is registered when the operation first completes. */
+    @Test
+    void completesOperationIfTheRegistryRejectsItsTimer() {
+        registry.counter("flaredb.client.operations", "operation", "raw_put", "result", "ok");
+
+        try (FlareDb measured = connectWithMetrics()) {
+            assertThat(measured.raw().async().put(KEY, VALUE))
+                    .succeedsWithin(LONG_TIMEOUT.timeout());
+        }
+    }
+
+    @Test
+    void retriesOperationIfEveryMeasurementThrows() {
+        ClientMetrics failing =
+                Reflection.newProxy(
+                        ClientMetrics.class,
+                        (proxy, method, arguments) -> {
+                            throw new IllegalStateException("thrown by this test");
+                        });
+        store.then(new Step.Fail(Status.UNAVAILABLE));
+
+        try (FlareDb measured = connect(LONG_TIMEOUT.withMetrics(failing))) {
+            assertThat(measured.raw().async().put(KEY, VALUE))
+                    .succeedsWithin(LONG_TIMEOUT.timeout());
+        }
     }
 
     private FlareDb connectWithMetrics() {

@@ -1,5 +1,6 @@
 package io.flaredb.net.flow;
 
+import java.lang.System.Logger.Level;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
@@ -13,7 +14,8 @@ import org.jspecify.annotations.Nullable;
  * Runs delayed actions on one daemon thread. Thread-safe.
  *
  * <p>Actions must not block. Each action runs exactly once unless it is cancelled. Closing the
- * timer runs all pending actions on the closing thread, so that every operation completes.
+ * timer runs all pending actions on the closing thread, so that every operation completes. An
+ * exception of an action is logged, and affects no other action.
  */
 public final class Timer implements AutoCloseable {
     private final ScheduledThreadPoolExecutor executor;
@@ -105,7 +107,12 @@ public final class Timer implements AutoCloseable {
         @Override
         public void run() {
             if (claim()) {
-                action.run();
+                try {
+                    action.run();
+                } catch (RuntimeException | Error e) { // the executor would discard it silently
+                    System.getLogger(Timer.class.getName())
+                            .log(Level.ERROR, "a timer action failed", e);
+                }
             }
         }
     }

@@ -96,7 +96,8 @@ public final class DefaultFlareDb implements FlareDb {
     private final ExtensionClient extensions;
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
-    public static FlareDb connect(String endpoints, FlareDbOptions options) {
+    public static FlareDb connect(String endpoints, FlareDbOptions requested) {
+        FlareDbOptions options = GuardedMetrics.install(requested);
         String problem = GrpcRuntime.findProblem();
         if (problem != null) {
             throw new RequestRejectedException(problem);

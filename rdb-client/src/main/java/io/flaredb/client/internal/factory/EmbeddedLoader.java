@@ -51,6 +51,6 @@ public final class EmbeddedLoader {
                 "flaredb-embedded-timer",
                 Timer::new,
                 timer -> provider.get().open(dataDir, store, timer),
-                options);
+                GuardedMetrics.install(options));
     }
 }

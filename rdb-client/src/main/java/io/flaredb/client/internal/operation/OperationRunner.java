@@ -117,8 +117,6 @@ public final class OperationRunner {
     /**
      * Like {@link #start(String, Function)}, but maps the result without the extra future that
      * {@code thenApply} would allocate.
-     *
-     * @param mapper must not throw
      */
     <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
             String name,
@@ -192,7 +190,11 @@ public final class OperationRunner {
             @Nullable Throwable error,
             Executor executor) {
         if (error == null) {
-            result.complete(mapper.apply(value));
+            try {
+                result.complete(mapper.apply(value));
+            } catch (RuntimeException | Error e) { // otherwise the caller would wait forever
+                result.completeExceptionally(e);
+            }
             return;
         }
         Throwable cause = Futures.unwrap(error);

@@ -114,23 +114,17 @@ public final class PlacementClient {
 
     /** A member that only this client cannot reach is not a problem of the cluster. */
     private CompletableFuture<Optional<String>> probeAnyRoute(PdMember member, Deadline deadline) {
-        CompletableFuture<Optional<String>> first = probe(member, MEMBER_PROBE_NANOS);
+        CompletableFuture<Optional<String>> first = probe(member, deadline);
         return first.thenCompose(problem ->
                 problem.isEmpty()
                         ? first
                         : connection
                                 .searchRoute(member.getAddress(), deadline)
-                                .thenCompose(relayed ->
-                                        relayed
-                                                ? probe(
-                                                        member,
-                                                        Math.min(
-                                                                MEMBER_PROBE_NANOS,
-                                                                deadline.remainingNanos()))
-                                                : first));
+                                .thenCompose(relayed -> relayed ? probe(member, deadline) : first));
     }
 
-    private CompletableFuture<Optional<String>> probe(PdMember member, long timeoutNanos) {
+    private CompletableFuture<Optional<String>> probe(PdMember member, Deadline deadline) {
+        long timeoutNanos = Math.min(MEMBER_PROBE_NANOS, deadline.remainingNanos());
         return Futures.started(() -> connection.clusterInfo(member.getAddress(), timeoutNanos))
                 .handle((info, error) -> problemOf(member, info));
     }

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.pd;
 
+import com.google.common.util.concurrent.MoreExecutors;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.SentTracer;
 import io.flaredb.proto.pd.GetTsoRequest;
@@ -7,24 +8,28 @@ import io.flaredb.proto.pd.GetTsoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
+import io.grpc.ClientCall;
 import io.grpc.Status;
-import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientCalls;
-import io.grpc.stub.ClientResponseObserver;
+import io.grpc.stub.StreamObserver;
+import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
-/**
- * One bidirectional gRPC stream for timestamp requests.
- *
- * <p>Calls to {@link #send} must not be concurrent. Any thread may call {@link #cancel}.
- */
-final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTsoResponse> {
+/** One bidirectional gRPC stream for timestamp requests. Thread-safe; no method blocks. */
+final class TimestampCall implements StreamObserver<GetTsoResponse> {
     private final String address;
     private final Channel channel;
     private final Listener listener;
     private final SentTracer sentTracer = new SentTracer();
-    private volatile @Nullable ClientCallStreamObserver<GetTsoRequest> requests;
-    private volatile boolean cancelled;
+
+    /**
+     * Owns the following fields. A gRPC call is not thread-safe: cancelling it while another thread
+     * starts it can throw. A lock would make the timer wait for that thread.
+     */
+    private final Executor serial = MoreExecutors.newSequentialExecutor(Runnable::run);
+
+    private @Nullable ClientCall<GetTsoRequest, GetTsoResponse> call;
+    private boolean cancelled;
 
     /** Receives the events of a stream sequentially, on gRPC threads. */
     interface Listener {
@@ -42,23 +47,25 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
 
     /** Sends a request. The first request opens the stream. */
     void send(int count) {
-        try {
-            ClientCallStreamObserver<GetTsoRequest> out = requests;
-            if (out == null) {
-                CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(sentTracer);
-                out =
-                        (ClientCallStreamObserver<GetTsoRequest>)
-                                ClientCalls.asyncBidiStreamingCall(
-                                        channel.newCall(
-                                                PlacementDriverGrpc.getStreamTsoMethod(), options),
-                                        this);
+        serial.execute(() -> {
+            if (!cancelled) {
+                write(GetTsoRequest.newBuilder().setCount(count).build());
             }
-            out.onNext(GetTsoRequest.newBuilder().setCount(count).build());
-        } catch (RuntimeException e) { // cancelled concurrently
+        });
+    }
+
+    private void write(GetTsoRequest request) {
+        try {
+            if (call == null) {
+                call =
+                        channel.newCall(
+                                PlacementDriverGrpc.getStreamTsoMethod(),
+                                CallOptions.DEFAULT.withStreamTracerFactory(sentTracer));
+                ClientCalls.asyncBidiStreamingCall(call, this);
+            }
+            call.sendMessage(request);
+        } catch (RuntimeException e) {
             onError(e);
-        }
-        if (cancelled) { // cancelled before the stream existed
-            cancel();
         }
     }
 
@@ -70,17 +77,14 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
         return sentTracer;
     }
 
+    /** Cancels the stream, after any concurrent {@link #send}. Later requests are discarded. */
     void cancel() {
-        cancelled = true;
-        ClientCallStreamObserver<GetTsoRequest> out = requests;
-        if (out != null) {
-            out.cancel("no longer needed", null);
-        }
-    }
-
-    @Override
-    public void beforeStart(ClientCallStreamObserver<GetTsoRequest> out) {
-        requests = out;
+        serial.execute(() -> {
+            cancelled = true;
+            if (call != null) {
+                call.cancel("no longer needed", null);
+            }
+        });
     }
 
     @Override

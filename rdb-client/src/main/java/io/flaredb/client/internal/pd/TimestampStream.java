@@ -12,11 +12,12 @@ import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.net.connect.PdGeneration;
-import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.pd.GetTsoResponse;
+import io.grpc.ClientInterceptor;
+import io.grpc.ClientInterceptors;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -46,18 +47,28 @@ import org.jspecify.annotations.Nullable;
  *   <li>{@code inFlight} contains the callers of the in-flight request in distribution order, and
  *       is empty if there is no such request.
  *   <li>{@code maxTimestamp} is the greatest timestamp received. The next response must exceed it.
+ *   <li>A sweep is scheduled or running while there is a caller, whatever the state of the stream.
  * </ul>
  *
  * <p>Thread-safe. Futures are completed and gRPC is called outside the lock.
  */
 public final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
-    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
-    private static final long ALREADY_SCHEDULED = -1; // returned instead of a sweep delay
+    /** A sweep visits every caller, so callers that expire close together share one. */
+    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+
+    /** Bounds the delay for a new caller whose deadline is earlier than all others. */
+    private static final long MAX_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(25);
+
+    /**
+     * The per-attempt timeout grows up to this value, or to the caller's timeout if that is longer.
+     */
+    private static final long ATTEMPT_LIMIT_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private record Caller(int count, CompletableFuture<TimestampRange> result, Deadline deadline) {}
 
     private final PdConnection connection;
     private final Timer timer;
+    private final List<ClientInterceptor> interceptors;
 
     @GuardedBy("this")
     private final Deque<Caller> waiting = new ArrayDeque<>(); // bounded by max-in-flight
@@ -102,6 +113,12 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     private boolean closed;
 
     public TimestampStream(PlacementClient placement, Timer timer) {
+        this(placement, timer, List.of());
+    }
+
+    /** Creates a stream whose gRPC calls pass through interceptors, for tests. */
+    TimestampStream(PlacementClient placement, Timer timer, List<ClientInterceptor> interceptors) {
+        this.interceptors = interceptors;
         this.connection = placement.connection();
         this.timer = timer;
     }
@@ -113,17 +130,20 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
      */
     public CompletableFuture<TimestampRange> next(int count, Deadline deadline) {
         Caller caller = new Caller(count, new CompletableFuture<>(), deadline);
-        long sweepAfterNanos;
+        boolean needsSweep;
         boolean canSend;
         synchronized (this) {
             if (closed) {
                 return CompletableFuture.failedFuture(RetryLoop.clientClosed());
             }
             waiting.add(caller);
-            sweepAfterNanos = nextSweepNanos(caller);
+            needsSweep = !sweepScheduled;
+            sweepScheduled = true;
             canSend = canSend();
         }
-        scheduleSweep(sweepAfterNanos);
+        if (needsSweep) {
+            scheduleSweep(deadline.remainingNanos());
+        }
         if (canSend) {
             sendWaiting();
         }
@@ -164,24 +184,21 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                 }
             }
         }
-        if (outdated != null) {
-            outdated.cancel();
-        }
         if (call == null) {
             open(Deadline.after(Duration.ofNanos(openTimeoutNanos)));
         } else {
-            call.send(count); // exclusive, because a request is now in flight
+            call.send(count);
+        }
+        if (outdated != null) {
+            outdated.cancel();
         }
     }
 
     /** Creates a stream to the leader, and then sends the waiting requests. */
     @SuppressWarnings("FutureReturnValueIgnored") // the callback handles every outcome
     private void open(Deadline deadline) {
-        connection
-                .locator()
-                .leader(deadline.remainingNanos())
-                .thenApply(PdLocator.Server::address)
-                .thenApply(address -> new TimestampCall(address, connection.channel(address), this))
+        Futures.started(() -> connection.locator().leader(deadline.remainingNanos()))
+                .thenApply(leader -> newCall(leader.address()))
                 .whenComplete((call, error) -> {
                     if (error != null) {
                         onFailure(null, Futures.unwrap(error), deadline.isExpired());
@@ -193,6 +210,13 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                     }
                     sendWaiting();
                 });
+    }
+
+    private TimestampCall newCall(String address) {
+        return new TimestampCall(
+                address,
+                ClientInterceptors.intercept(connection.channel(address), interceptors),
+                this);
     }
 
     @Override
@@ -234,8 +258,8 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         if (error == null) {
             distribute(callers, response.getFirst());
         } else {
-            call.cancel();
             callers.forEach(caller -> caller.result().completeExceptionally(error));
+            call.cancel();
         }
         sendWaiting();
     }
@@ -310,15 +334,11 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             if (call != stream) {
                 return;
             }
-            stream = null;
+            abandonStream();
             opening = false;
             if (timedOut) {
                 timedOutAttempts++;
             }
-            for (int i = inFlight.size() - 1; i >= 0; i--) {
-                waiting.addFirst(inFlight.get(i));
-            }
-            inFlight = List.of();
             lastFailure = String.valueOf(error.getMessage());
             backoffNanos = backoff.nextDelayNanos();
             backingOff = retryable;
@@ -333,6 +353,16 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         }
     }
 
+    /** Returns the callers of the in-flight request to the head of the queue. */
+    @GuardedBy("this")
+    private void abandonStream() {
+        stream = null;
+        for (int i = inFlight.size() - 1; i >= 0; i--) {
+            waiting.addFirst(inFlight.get(i));
+        }
+        inFlight = List.of();
+    }
+
     private void resumeAfterBackoff() {
         synchronized (this) {
             backingOff = false;
@@ -345,95 +375,90 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     }
 
     /**
-     * Returns the delay of the next sweep. The caller must schedule it after releasing the lock.
-     */
-    @GuardedBy("this")
-    private long nextSweepNanos(Caller oldest) {
-        if (sweepScheduled) {
-            return ALREADY_SCHEDULED;
-        }
-        sweepScheduled = true;
-        long afterNanos =
-                Math.min(
-                        oldest.deadline().remainingNanos(),
-                        inFlight.isEmpty() ? attemptTimeoutNanos(oldest) : remainingAttemptNanos());
-        return Math.max(MIN_SWEEP_DELAY_NANOS, afterNanos);
-    }
-
-    /**
      * Must be called outside the monitor, because the timer has its own lock. Before Java 24,
      * virtual threads that wait for a monitor pin their carrier threads. The holder of the timer's
      * lock could then be left without a carrier, which would deadlock.
      */
     private void scheduleSweep(long afterNanos) {
-        if (afterNanos != ALREADY_SCHEDULED) {
-            timer.after(afterNanos, this::sweep);
-        }
-    }
-
-    @GuardedBy("this")
-    private long attemptTimeoutNanos(Caller oldest) {
-        return AttemptTimeouts.nanos(oldest.deadline(), timedOutAttempts);
-    }
-
-    /** Returns the time until the in-flight request exceeds its per-attempt timeout. */
-    @GuardedBy("this")
-    private long remainingAttemptNanos() {
-        return sentNanos + attemptTimeoutNanos(inFlight.get(0)) - System.nanoTime();
+        timer.after(
+                Math.max(MIN_SWEEP_DELAY_NANOS, Math.min(afterNanos, MAX_SWEEP_DELAY_NANOS)),
+                this::sweep);
     }
 
     /**
-     * Fails expired callers and replaces an unresponsive stream. One timer task serves all callers.
+     * The timeouts of earlier callers count too. Without a limit, one lost request after a long
+     * outage would block all callers for minutes.
+     */
+    @GuardedBy("this")
+    private long attemptTimeoutNanos(Caller oldest) {
+        return Math.min(
+                AttemptTimeouts.nanos(oldest.deadline(), timedOutAttempts),
+                Math.max(oldest.deadline().timeoutNanos(), ATTEMPT_LIMIT_NANOS));
+    }
+
+    /**
+     * Replaces an unresponsive stream and fails expired callers. One timer task serves all callers.
      */
     private void sweep() {
-        List<Caller> expired = new ArrayList<>();
-        TimestampCall unresponsive = null;
+        if (timer.isClosed()) { // it would run the next sweep immediately
+            close();
+            return;
+        }
+        try {
+            abandonIfUnresponsive();
+        } finally {
+            failExpired();
+        }
+    }
+
+    private void abandonIfUnresponsive() {
+        TimestampCall unresponsive;
         long sinceNanos;
-        String reason;
-        long sweepAfterNanos = ALREADY_SCHEDULED;
         synchronized (this) {
-            sweepScheduled = false;
-            if (closed) {
+            unresponsive = stream;
+            sinceNanos = sentNanos;
+            if (unresponsive == null || inFlight.isEmpty()) {
                 return;
             }
-            sinceNanos = sentNanos;
-            reason = lastFailure.isEmpty() ? timeoutMessage() : lastFailure;
-            // Callers share one timeout, so the oldest comes first.
-            while (!waiting.isEmpty() && waiting.peek().deadline().isExpired()) {
-                expired.add(waiting.remove());
+            boolean timedOut =
+                    System.nanoTime() - sentNanos >= attemptTimeoutNanos(inFlight.get(0));
+            if (!timedOut && !inFlight.stream().allMatch(caller -> caller.deadline().isExpired())) {
+                return;
             }
-            int expiredInFlight = 0;
-            while (expiredInFlight < inFlight.size()
-                    && inFlight.get(expiredInFlight).deadline().isExpired()) {
-                expired.add(inFlight.get(expiredInFlight));
-                expiredInFlight++;
-            }
-            if (!inFlight.isEmpty()
-                    && (expiredInFlight == inFlight.size() || remainingAttemptNanos() <= 0)) {
-                for (int i = inFlight.size() - 1; i >= expiredInFlight; i--) {
-                    waiting.addFirst(inFlight.get(i));
-                }
-                inFlight = List.of();
+            // The previous failure is more informative than an attempt that the deadline
+            // interrupted.
+            if (timedOut || lastFailure.isEmpty()) {
                 lastFailure = timeoutMessage();
-                unresponsive = stream;
-                stream = null;
-                timedOutAttempts++;
-                backingOff = unresponsive != null; // until the channel has been told to reconnect
             }
-            Caller next =
-                    expiredInFlight < inFlight.size()
-                            ? inFlight.get(expiredInFlight)
-                            : waiting.peek();
-            if (next != null) {
-                sweepAfterNanos = nextSweepNanos(next);
-            }
+            abandonStream();
+            timedOutAttempts++;
+            backingOff = true;
         }
-        scheduleSweep(sweepAfterNanos);
-        if (unresponsive != null) {
-            unresponsive.cancel();
-            connection.locator().onFailure(unresponsive.address(), null);
-            connection.onCallFailed(unresponsive.address(), sinceNanos);
-            resumeAfterBackoff();
+        // Runs after this sweep, when the channel has been told to reconnect, even if that throws.
+        timer.after(0, this::resumeAfterBackoff);
+        unresponsive.cancel();
+        connection.locator().onFailure(unresponsive.address(), null);
+        connection.onCallFailed(unresponsive.address(), sinceNanos);
+    }
+
+    /** Also schedules the next sweep. The callers' deadlines are in no particular order. */
+    private void failExpired() {
+        List<Caller> expired = new ArrayList<>();
+        Caller oldest;
+        String reason;
+        synchronized (this) {
+            waiting.removeIf(caller -> caller.deadline().isExpired() && expired.add(caller));
+            for (Caller caller : inFlight) { // they stay, because the response counts them
+                if (caller.deadline().isExpired() && !caller.result().isDone()) {
+                    expired.add(caller);
+                }
+            }
+            oldest = inFlight.isEmpty() ? waiting.peek() : inFlight.get(0);
+            sweepScheduled = oldest != null;
+            reason = lastFailure.isEmpty() && !expired.isEmpty() ? timeoutMessage() : lastFailure;
+        }
+        if (oldest != null) {
+            scheduleSweep(oldest.deadline().remainingNanos());
         }
         for (Caller caller : expired) {
             caller.result()
@@ -441,7 +466,6 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                             new UnavailableException(
                                     reason + caller.deadline().remoteTimeoutSuffix()));
         }
-        sendWaiting();
     }
 
     @GuardedBy("this")
@@ -472,9 +496,9 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             open = stream;
             stream = null;
         }
+        pending.forEach(caller -> caller.result().completeExceptionally(RetryLoop.clientClosed()));
         if (open != null) {
             open.cancel();
         }
-        pending.forEach(caller -> caller.result().completeExceptionally(RetryLoop.clientClosed()));
     }
 }

@@ -187,7 +187,11 @@ public final class ChannelPool implements AutoCloseable {
         Connection connection = connections.get(address);
         if (connection == null || !connection.isUsable()) {
             connections.forEach(this::retireIfIdle);
-            connection = connections.compute(address, this::openOrReplace);
+            // Outside the map's lock, because a shutdown can run the callbacks of other calls.
+            if (connection != null && connections.remove(address, connection)) {
+                retireUnusable(connection);
+            }
+            connection = connections.computeIfAbsent(address, this::open);
         }
         if (closed) { // close() may have missed this connection
             connection.channel().shutdownNow();
@@ -202,19 +206,12 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
-    private Connection openOrReplace(HostAndPort address, @Nullable Connection existing) {
-        if (existing == null) {
-            return open(address);
-        }
-        if (existing.isUsable()) {
-            return existing; // another thread has replaced it
-        }
-        if (existing.activity().isBroken()) {
-            existing.retire();
+    private void retireUnusable(Connection connection) {
+        if (connection.activity().isBroken()) {
+            connection.retire();
         } else {
-            retireAfterDraining(existing, () -> {});
+            retireAfterDraining(connection, () -> {});
         }
-        return open(address);
     }
 
     /** An immediate shutdown would fail the queued requests as if the server were unavailable. */

@@ -30,7 +30,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A request that is still queued at its per-attempt timeout fails. If a sent request exceeds
  * that timeout, the connection may be half-open, so later requests use a new stream. The old stream
- * remains open until all its requests have completed or expired.
+ * remains open until all its requests have completed or expired. A stream that has not become ready
+ * by then is also replaced, because gRPC may have queued it in an idle channel that does not
+ * connect.
  */
 public final class RequestBatcher implements RequestStream.Owner {
     /**
@@ -290,7 +292,8 @@ public final class RequestBatcher implements RequestStream.Owner {
                     Math.min(
                             nextNanos,
                             stream.takeOverdue(now, nanosSinceProgress.getAsLong(), unanswered));
-            if (stream == current && unanswered.size() > before) {
+            boolean stalled = stream.wasReady() ? unanswered.size() > before : !unsent.isEmpty();
+            if (stream == current && stalled) {
                 current = null;
             }
             if (stream != current && stream.inFlightCount() == 0) {

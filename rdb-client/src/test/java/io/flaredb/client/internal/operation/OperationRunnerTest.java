@@ -68,4 +68,16 @@ class OperationRunnerTest {
         assertThat(runner.start(deadline -> CompletableFuture.completedFuture("done")))
                 .isCompletedWithValue("done");
     }
+
+    @Test
+    void failsOperationWhoseResponseCannotBeMapped() {
+        OperationRunner runner =
+                OperationRunner.direct(ONE_AT_A_TIME, new OperationRunner.Lifecycle(ONE_AT_A_TIME));
+
+        assertThat(
+                        runner.<String, Long>start(
+                                deadline -> CompletableFuture.completedFuture("malformed"),
+                                Long::valueOf))
+                .isCompletedExceptionally();
+    }
 }

@@ -6,19 +6,29 @@ import static io.flaredb.client.scripted.SingleStoreFixture.VALUE;
 import static io.flaredb.client.scripted.SingleStoreFixture.assertUnavailable;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdRedirect;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
+import io.grpc.Context;
+import io.grpc.InsecureChannelCredentials;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -210,5 +220,34 @@ class PdFailoverTest {
                             "PD member 2 at " + address(1) + " does not respond",
                             "PD member 3 at " + address(2) + " does not respond");
         }
+    }
+
+    @Test
+    void probesMembersOnlyUntilTheDeadline() {
+        Duration timeout = Duration.ofMillis(300);
+        List<Long> probeMillis = new CopyOnWriteArrayList<>();
+        List<HostAndPort> leader = List.of(HostAndPort.parseReachable(address(0)));
+        members.get(1).hangs =
+                () ->
+                        probeMillis.add(
+                                Context.current()
+                                        .getDeadline()
+                                        .timeRemaining(TimeUnit.MILLISECONDS));
+        try (Timer timer = new Timer("test-timer");
+                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            await().atMost(LONG_TIMEOUT.timeout())
+                    .ignoreExceptions()
+                    .until(() -> {
+                        // A new client knows only the leader, so its search asks no other member.
+                        try (Timer own = new Timer(timer)) {
+                            new PlacementClient(leader, channels, new RetryLoop(own), own)
+                                    .unreachableMembers(Deadline.after(timeout))
+                                    .join();
+                        }
+                        return !probeMillis.isEmpty();
+                    });
+        }
+
+        assertThat(probeMillis).anyMatch(millis -> millis <= timeout.toMillis());
     }
 }

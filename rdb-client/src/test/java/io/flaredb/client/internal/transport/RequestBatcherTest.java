@@ -18,8 +18,15 @@ import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.proto.kv.RequestId;
+import io.grpc.CallOptions;
+import io.grpc.Channel;
+import io.grpc.ClientCall;
+import io.grpc.ClientInterceptor;
+import io.grpc.ClientInterceptors;
+import io.grpc.ForwardingClientCall.SimpleForwardingClientCall;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.channel.DefaultEventLoop;
 import java.time.Duration;
@@ -279,6 +286,41 @@ class RequestBatcherTest {
 
         assertThat(store.raw).containsOnlyKeys(Bytes.utf8("b"));
         loop.shutdownGracefully(0, 1, TimeUnit.SECONDS).awaitUninterruptibly();
+    }
+
+    /** gRPC can queue a new call in a channel that has just become idle, and then not connect. */
+    @Test
+    void replacesStreamThatNeverBecomesReady() {
+        AtomicBoolean isFirst = new AtomicBoolean(true);
+        ClientInterceptor stallsFirstCall =
+                new ClientInterceptor() {
+                    @Override
+                    public <Q, R> ClientCall<Q, R> interceptCall(
+                            MethodDescriptor<Q, R> method, CallOptions options, Channel next) {
+                        boolean stalls = isFirst.getAndSet(false);
+                        return new SimpleForwardingClientCall<>(next.newCall(method, options)) {
+                            @Override
+                            public boolean isReady() {
+                                return !stalls && super.isReady();
+                            }
+                        };
+                    }
+                };
+        DefaultEventLoop loop = new DefaultEventLoop();
+        Channel channel = channels.channel(HostAndPort.parseReachable(server.address()));
+        batcher =
+                new RequestBatcher(
+                        loop,
+                        ClientInterceptors.intercept(channel, stallsFirstCall),
+                        () -> Long.MAX_VALUE,
+                        status -> status);
+        try {
+            assertThat(failure(put("a", 1)).maybeSent()).isFalse();
+
+            assertThat(put("b", LONG_NANOS)).succeedsWithin(Duration.ofSeconds(30));
+        } finally {
+            loop.shutdownGracefully(0, 1, TimeUnit.SECONDS);
+        }
     }
 
     private static CallFailedException failure(CompletableFuture<?> future) {
