@@ -8,7 +8,8 @@
 #
 #   --seed N         random seed; pass the seed printed by an earlier run to repeat its faults
 #                    and operations
-#   --minutes M      duration of the load and faults (default 6); M times --rate must not exceed 41,666
+#   --minutes M      duration of the load and faults (default 6); M times --rate must not exceed 41,666.
+#                    The start and the final checks add about a minute
 #   --faults LIST    faults to inject (default all): FAULTS
 #   --servers N      number of replicas per region: 3 to 5 (default 3); the cluster has one more node
 #   --regions N      number of regions: 1 to 9 (default 4)

@@ -1,6 +1,5 @@
 package io.flaredb.it.torture;
 
-import io.flaredb.it.load.Pacer;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.nemesis.Fault;
 import io.flaredb.it.torture.nemesis.FaultPlan;
@@ -8,7 +7,6 @@ import io.flaredb.it.torture.nemesis.FaultPlan.Round;
 import io.flaredb.it.torture.nemesis.FaultType;
 import io.flaredb.it.torture.verdict.AvailabilityAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -18,6 +16,7 @@ import java.util.SplittableRandom;
 final class FaultScheduler {
     private final TortureCluster cluster;
     private final FaultPlan plan;
+    private final LoadPeriod period;
     private final Recovery recovery;
     private final AvailabilityAudit availability;
     private final Timeline timeline;
@@ -26,22 +25,23 @@ final class FaultScheduler {
     FaultScheduler(
             TortureCluster cluster,
             FaultPlan plan,
+            LoadPeriod period,
             Recovery recovery,
             AvailabilityAudit availability,
             Timeline timeline,
             ProblemLog problems) {
         this.cluster = cluster;
         this.plan = plan;
+        this.period = period;
         this.recovery = recovery;
         this.availability = availability;
         this.timeline = timeline;
         this.problems = problems;
     }
 
-    /** Runs rounds for the given duration and completes the last one. */
-    void run(Duration duration) throws Exception {
-        long endNanos = timeline.nanos() + duration.toNanos();
-        while (timeline.nanos() < endNanos) {
+    /** Runs rounds until the period ends. The faults of the last round are then healed early. */
+    void run() throws Exception {
+        while (!period.hasEnded()) {
             round(plan.next());
         }
     }
@@ -49,17 +49,22 @@ final class FaultScheduler {
     private record ActiveFault(FaultType of, Fault fault, long atNanos) {}
 
     private void round(Round round) throws Exception {
-        Pacer.sleep(round.quietPeriod());
+        period.sleep(round.quietPeriod());
         SplittableRandom random = new SplittableRandom(round.seed());
         List<ActiveFault> active = new ArrayList<>();
         for (FaultType of : round.faults()) {
             if (!active.isEmpty()) {
-                Pacer.sleep(round.secondFaultDelay());
+                period.sleep(round.secondFaultDelay());
             }
-            active.add(begin(of, random.split()));
+            if (!period.hasEnded()) {
+                active.add(begin(of, random.split()));
+            }
+        }
+        if (active.isEmpty()) {
+            return;
         }
         checkAvailability(active);
-        Pacer.sleep(
+        period.sleep(
                 Collections.max(
                         active.stream()
                                 .map(each -> each.fault().duration(round.duration()))
@@ -74,7 +79,8 @@ final class FaultScheduler {
 
     private void checkAvailability(List<ActiveFault> active) throws Exception {
         // A node with corrupt data may exit at any time, and would be a second faulty node.
-        if (active.size() == 1
+        if (!period.hasEnded()
+                && active.size() == 1
                 && active.getFirst().fault().affectsOneNode()
                 && cluster.corruptServer().isEmpty()) {
             long fromNanos = timeline.nanos();

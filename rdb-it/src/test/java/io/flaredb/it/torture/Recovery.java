@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.it.cluster.ReplicaInspector;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
@@ -12,17 +13,22 @@ import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.PdGroup;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.nemesis.RangeChanger;
+import io.flaredb.it.torture.verdict.ClientRecoveryAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
 import io.flaredb.it.torture.workload.KeyPool;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.pd.PdMember;
 import java.time.Duration;
+import java.util.EnumMap;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.StringJoiner;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
 import org.awaitility.core.ConditionTimeoutException;
@@ -52,6 +58,21 @@ final class Recovery {
     private final RangeChanger rangeChanger;
     private final Set<Machine> starting = new LinkedHashSet<>();
     private final AtomicReference<List<String>> lastObstacles = new AtomicReference<>(List.of());
+    private final Map<Phase, Long> phaseNanos = new EnumMap<>(Phase.class);
+    private Phase phase = Phase.NODES;
+    private long phaseStartNanos;
+
+    /** The conditions of a healthy cluster, in the order in which they are checked. */
+    private enum Phase {
+        /** All nodes are ready. */
+        NODES,
+        /** The PD has a leader and all its members. */
+        PD,
+        /** Every region has the right number of replicas, and no departed node is in use. */
+        PLACEMENT,
+        /** The replicas of every region have equal checksums. */
+        CHECKSUMS
+    }
 
     /** The cluster did not recover, so the run stops injecting faults. */
     static final class NotRecoveredException extends Exception {
@@ -76,6 +97,8 @@ final class Recovery {
     /** Starts stopped processes and waits until the cluster is healthy. */
     void awaitHealthy() throws NotRecoveredException {
         long fromNanos = timeline.nanos();
+        phaseNanos.clear();
+        phaseStartNanos = fromNanos;
         try {
             await("the cluster")
                     .pollInSameThread()
@@ -90,30 +113,37 @@ final class Recovery {
         }
         cluster.servers().forEach(Machine::markRecovered);
         rangeChanger.setPaused(false);
-        timeline.log("recovered after %.1f s".formatted((timeline.nanos() - fromNanos) / 1e9));
+        enter(Phase.NODES);
+        StringJoiner phases = new StringJoiner(", ");
+        phaseNanos.forEach((each, nanos) ->
+                phases.add("%s %.1f".formatted(each.name().toLowerCase(Locale.ROOT), nanos / 1e9)));
+        timeline.log(
+                "recovered after %.1f s (%s)"
+                        .formatted((timeline.nanos() - fromNanos) / 1e9, phases));
+    }
+
+    /** Adds the elapsed time to the current phase, and starts the next one. */
+    private void enter(Phase next) {
+        long now = timeline.nanos();
+        phaseNanos.merge(phase, now - phaseStartNanos, Long::sum);
+        phase = next;
+        phaseStartNanos = now;
     }
 
     /**
      * Waits until every client that saw the faults can write to each region and get a timestamp.
      */
-    void awaitClients() {
-        for (FlareDb client : cluster.clients()) {
-            try {
-                await("a client")
-                        .atMost(CLIENT_TIMEOUT)
-                        .ignoreExceptionsInstanceOf(FlareDbException.class)
-                        .until(() -> makesProgress(client));
-            } catch (ConditionTimeoutException e) {
-                problems.report(Kind.NOT_RECOVERED, "a client did not recover: " + e.getMessage());
-            }
-        }
+    void awaitClients() throws InterruptedException {
+        Map<String, Runnable> probes = new LinkedHashMap<>();
+        cluster.clients().forEach((name, client) -> probes.put(name, () -> probe(client)));
+        ClientRecoveryAudit.check(probes, Deadline.after(CLIENT_TIMEOUT), problems);
     }
 
-    private boolean makesProgress(FlareDb client) {
+    private void probe(FlareDb client) {
         for (int region = 0; region < cluster.regions(); region++) {
             client.raw().put(Bytes.utf8(KeyPool.keyOf(region, "after")), Bytes.utf8("faults"));
         }
-        return client.tso().next() != 0;
+        client.tso().next();
     }
 
     private NotRecoveredException notRecovered(Kind kind, String text) {
@@ -122,6 +152,7 @@ final class Recovery {
     }
 
     private boolean isHealthy(long fromNanos) throws NotRecoveredException {
+        enter(Phase.NODES);
         checkExits();
         if (timeline.nanos() - fromNanos > CORRUPT_SERVER_TIMEOUT.toNanos()) {
             cluster.servers().stream()
@@ -138,20 +169,41 @@ final class Recovery {
         }
 
         try {
-            cluster.placement().removeSurplus(cluster.replicas());
+            enter(Phase.PD);
             List<PdMember> members = cluster.pd().members();
             if (!cluster.pd().isComplete(members)) {
                 lastObstacles.set(List.of("the PD is incomplete; its members are " + members));
                 return false;
             }
             rangeChanger.setPaused(true);
-            return ReplicaInspector.areConsistent(
-                            cluster.operator(), cluster.replicas(), lastObstacles)
-                    && replaceDepartedNodes(members);
+            enter(Phase.PLACEMENT);
+            cluster.placement().removeSurplus(cluster.replicas());
+            if (!hasAllReplicas()) {
+                return false;
+            }
+            enter(Phase.CHECKSUMS);
+            if (!ReplicaInspector.areConsistent(
+                    cluster.operator(), cluster.replicas(), lastObstacles)) {
+                return false;
+            }
+            enter(Phase.PLACEMENT);
+            return replaceDepartedNodes(members);
         } catch (FlareDbException e) {
             lastObstacles.set(List.of(e.toString()));
             return false;
         }
+    }
+
+    /** Avoids a pass of checksums that cannot succeed, and that would slow the repairs. */
+    private boolean hasAllReplicas() {
+        List<String> unfinished =
+                cluster.placement().regions().stream()
+                        .filter(region ->
+                                !cluster.placement().isComplete(region, cluster.replicas()))
+                        .map(RegionInfo::toString)
+                        .toList();
+        lastObstacles.set(unfinished);
+        return unfinished.isEmpty();
     }
 
     /**
@@ -166,6 +218,12 @@ final class Recovery {
                 Optional<ProcessResult> result = machine.node().awaitReady();
                 if (result.isPresent()) {
                     handleFailedStart(machine, exitReason(result.get()));
+                } else {
+                    Duration cpu =
+                            machine.node().handle().info().totalCpuDuration().orElse(Duration.ZERO);
+                    timeline.log(
+                            "%s is ready after %.1f s of CPU time"
+                                    .formatted(machine, cpu.toMillis() / 1e3));
                 }
             }
             if (!machine.isStarted() && !machine.isLost()) {

@@ -9,9 +9,13 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.Collectors;
 
-/** Records the faults and events of a run. Confined to the main thread of the run. */
+/**
+ * Records the faults and events of a run. Confined to the main thread of the run, except for the
+ * logged lines.
+ */
 final class Timeline {
     /**
      * The interval in which a fault was active.
@@ -28,7 +32,7 @@ final class Timeline {
     private static final long HEAL_DELAY_NANOS = 1_000_000_000;
 
     private final OperationStats clock;
-    private final List<String> lines = new ArrayList<>();
+    private final List<String> lines = new CopyOnWriteArrayList<>();
     private final List<Span> spans = new ArrayList<>();
     private final Map<FaultType, Integer> counts = new EnumMap<>(FaultType.class);
 

@@ -83,6 +83,14 @@ public final class Torture {
     private static final int TIMESTAMP_CLIENTS = 3;
     private static final Duration MIN_CHECK_TIME = Duration.ofMinutes(1);
 
+    /**
+     * A shorter run can consist of outages only, so its transactions may outlast the other load.
+     */
+    private static final Duration MIN_PROGRESS_TIME = Duration.ofMinutes(3);
+
+    /** The time beyond {@code --minutes} for the last recovery and the final reads. */
+    private static final Duration MAX_OVERRUN = Duration.ofMinutes(10);
+
     private Torture() {}
 
     /**
@@ -164,15 +172,24 @@ public final class Torture {
             OperationStats stats = new OperationStats();
             Timeline timeline = new Timeline(stats);
             timeline.log("seed=" + options.seed() + " options=" + options);
-            RangeChanger rangeChanger = new RangeChanger(cluster.operator(), options.regions());
+            RunWatchdog watchdog =
+                    new RunWatchdog(
+                            options.duration().plus(MAX_OVERRUN),
+                            problems,
+                            () -> abort(options, cluster, timeline, problems));
+            RangeChanger rangeChanger =
+                    new RangeChanger(cluster.operator(), options.regions(), problems);
             Recovery recovery = new Recovery(cluster, problems, timeline, rangeChanger);
             recovery.awaitHealthy();
-            FlareDb longTimeoutClient = cluster.client(LONG_TIMEOUT);
+            FlareDb longTimeoutClient = cluster.client("setup", LONG_TIMEOUT);
             StaticDataSet.write(longTimeoutClient, options.regions());
+            LoadPeriod period = new LoadPeriod(options.duration(), problems);
+            stats.onLoadStarted();
+            timeline.log("load started");
             Predicate<CorruptionException> isInjectedCorruption = cluster::isFromCorruptServer;
             StaticDataSet staticData =
                     new StaticDataSet(
-                            cluster.client(STATIC_READ_TIMEOUT),
+                            cluster.client("static", STATIC_READ_TIMEOUT),
                             options,
                             stats,
                             problems,
@@ -213,13 +230,27 @@ public final class Torture {
                     new AvailabilityAudit(
                             probes(clients, options.regions()), stats::nanos, problems);
             FaultScheduler scheduler =
-                    new FaultScheduler(cluster, plan, recovery, availability, timeline, problems);
+                    new FaultScheduler(
+                            cluster, plan, period, recovery, availability, timeline, problems);
             if (options.faults().contains(FaultType.SPLIT)) {
                 rangeChanger.start(options.seed());
             }
+            period.atEnd(
+                    () -> timeline.log("load ended"),
+                    stats::onLoadEnded,
+                    rangeChanger::stop,
+                    timestamps::stop,
+                    plainGrpc::stop,
+                    etcd::stop,
+                    workload::stop,
+                    staticData::stop,
+                    () ->
+                            transactions.stopAfterProgress(
+                                    MIN_PROGRESS_TIME.minus(options.duration())),
+                    coordination::stop);
             boolean unrecovered = false;
             try {
-                scheduler.run(options.duration());
+                scheduler.run();
             } catch (NotRecoveredException e) {
                 unrecovered = true;
                 timeline.log("aborted: " + e.getMessage());
@@ -228,15 +259,7 @@ public final class Torture {
                 problems.report(
                         ProblemLog.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
             }
-            rangeChanger.stop();
-            timestamps.stop();
-            long forwardedWrites = plainGrpc.stop();
-            etcd.stop();
-            workload.stop();
-            staticData.stop();
-            transactions.stop();
-            coordination.stop();
-            timeline.log("workload stopped");
+            period.finish();
             if (!unrecovered) {
                 try {
                     recovery.awaitHealthy();
@@ -247,7 +270,9 @@ public final class Torture {
                 }
             }
             FlareDb reader =
-                    unrecovered ? cluster.client(UNRECOVERED_READ_TIMEOUT) : longTimeoutClient;
+                    unrecovered
+                            ? cluster.client("final-reads", UNRECOVERED_READ_TIMEOUT)
+                            : longTimeoutClient;
             workload.readAll(reader);
             staticData.readAll(reader);
             if (!unrecovered) {
@@ -258,6 +283,7 @@ public final class Torture {
             long etcdRevisions = etcd.check(!unrecovered);
             recovery.checkExits();
             cluster.stop();
+            watchdog.close(); // the checkers have their own time limit
             Duration checkTime = options.duration().dividedBy(2);
             HistoryCheck verdicts =
                     HistoryCheck.of(
@@ -279,13 +305,33 @@ public final class Torture {
                             countLogLines(options.report(), STEP_STARTED),
                             rangeChanger.splits(),
                             rangeChanger.merges(),
-                            forwardedWrites,
+                            plainGrpc.acknowledgedWrites(),
                             etcdRevisions);
             report.write();
             if (report.verdict() == Verdict.HOLDS) {
                 cluster.discardData();
             }
             return report;
+        }
+    }
+
+    /** Ends a run whose main thread is blocked. */
+    @SuppressWarnings({"SystemOut", "SystemExitOutsideMain"}) // command-line tool
+    private static void abort(
+            TortureOptions options,
+            TortureCluster cluster,
+            Timeline timeline,
+            ProblemLog problems) {
+        try {
+            timeline.log("aborted: the run has exceeded its time limit");
+            TortureReport.writeAborted(options, timeline, problems);
+            cluster.servers().forEach(machine -> machine.node().close()); // saves their logs
+            System.out.println("torture: report in " + options.report());
+        } catch (IOException e) {
+            System.err.println("torture: cannot write the report: " + e);
+        } finally {
+            System.out.println("torture: seed=" + options.seed() + " verdict=" + Verdict.BROKEN);
+            System.exit(FAILED);
         }
     }
 
@@ -319,14 +365,14 @@ public final class Torture {
 
     private static List<FlareDb> clients(TortureCluster cluster, TortureOptions options) {
         return IntStream.range(0, options.clients())
-                .mapToObj(i -> client(cluster, i, TIMEOUTS.get(i % TIMEOUTS.size())))
+                .mapToObj(i -> client(cluster, "workload", i, TIMEOUTS.get(i % TIMEOUTS.size())))
                 .toList();
     }
 
     private static List<FlareDb> timestampClients(TortureCluster cluster) {
         List<FlareDb> clients = new ArrayList<>();
         for (int i = 0; i < TIMESTAMP_CLIENTS; i++) {
-            clients.add(client(cluster, i, Duration.ofSeconds(2)));
+            clients.add(client(cluster, "timestamps", i, Duration.ofSeconds(2)));
         }
         return clients;
     }
@@ -335,10 +381,12 @@ public final class Torture {
         return client % 2 == 1;
     }
 
-    private static FlareDb client(TortureCluster cluster, int number, Duration timeout) {
+    private static FlareDb client(
+            TortureCluster cluster, String group, int number, Duration timeout) {
+        String name = group + "-" + number;
         return usesForwarding(number)
-                ? cluster.forwardingClient(number, timeout)
-                : cluster.client(timeout);
+                ? cluster.forwardingClient(name, number, timeout)
+                : cluster.client(name, timeout);
     }
 
     /** Returns a timestamp request and a write to each region, for each client. */

@@ -20,8 +20,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
 /**
- * Runs the torture test for one minute with a new seed, which covers about half of the fault types.
- * The report goes to {@code target/torture}. Use {@code scripts/torture.sh} for longer runs.
+ * Runs the torture test for two minutes with a new seed. The report goes to {@code target/torture}.
+ * Use {@code scripts/torture.sh} for longer runs.
  */
 @Isolated("the faults must not be confused with CPU starvation")
 @Tag("full")
@@ -46,7 +46,7 @@ class TortureIT {
                         System.getProperty("java.class.path"),
                         Torture.class.getName(),
                         "--minutes",
-                        "1",
+                        "2",
                         "--seed",
                         Long.toString(SEED),
                         "--read-mode",

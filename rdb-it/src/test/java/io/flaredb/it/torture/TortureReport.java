@@ -128,8 +128,6 @@ record TortureReport(
     /** Writes {@code report.md} and {@code availability.png}. */
     void write() throws IOException {
         List<String> lines = new ArrayList<>();
-        lines.add("# Torture run, seed " + options.seed());
-        lines.add("");
         lines.add(
                 switch (verdict()) {
                     case HOLDS -> "All checks passed.";
@@ -144,14 +142,29 @@ record TortureReport(
         operations(lines);
         faults(lines);
         verdicts(lines);
-        lines.add("## Timeline");
-        lines.add("");
-        lines.add("```");
-        lines.addAll(timeline.lines());
-        lines.add("```");
-        Files.write(options.report().resolve("report.md"), lines);
+        write(lines, options, timeline, problems);
         AvailabilityPlot.write(
                 options.report().resolve("availability.png"), stats.perSecond(), timeline.spans());
+    }
+
+    /** Writes {@code report.md} for a run whose histories could not be checked. */
+    static void writeAborted(TortureOptions options, Timeline timeline, ProblemLog problems)
+            throws IOException {
+        write(
+                List.of("**The run was aborted at its time limit.**", ""),
+                options,
+                timeline,
+                problems);
+    }
+
+    private static void write(
+            List<String> results, TortureOptions options, Timeline timeline, ProblemLog problems)
+            throws IOException {
+        List<String> lines = new ArrayList<>(List.of("# Torture run, seed " + options.seed(), ""));
+        lines.addAll(results);
+        lines.addAll(List.of("## Timeline", "", "```", String.join("\n", timeline.lines()), "```"));
+        lines.addAll(problems.markdown());
+        Files.write(options.report().resolve("report.md"), lines);
     }
 
     private void operations(List<String> lines) {
@@ -215,11 +228,5 @@ record TortureReport(
                                 verdicts.undecided().size(),
                                 verdicts.undecided()));
         lines.add("");
-        if (!problems.none()) {
-            lines.add("```");
-            lines.addAll(problems.all());
-            lines.add("```");
-            lines.add("");
-        }
     }
 }

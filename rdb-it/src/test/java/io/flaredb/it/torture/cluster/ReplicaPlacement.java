@@ -35,6 +35,12 @@ public final class ReplicaPlacement {
                 .findFirst();
     }
 
+    /** Returns whether a region has exactly this many replicas, all of them on running stores. */
+    public boolean isComplete(RegionInfo region, int replicas) {
+        return region.peerStoreIds().size() == replicas
+                && region.peerStoreIds().stream().allMatch(this::isRunning);
+    }
+
     private boolean isRunning(long storeId) {
         return servers.stream()
                 .anyMatch(server -> server.isStarted() && server.node().storeId() == storeId);

@@ -18,7 +18,9 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.IntFunction;
@@ -36,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TortureCluster implements AutoCloseable {
     /** Log entries between compactions. The value is low, so that snapshots are sent often. */
-    public static final int SNAPSHOT_COUNT = 500;
+    private static final int SNAPSHOT_COUNT = 500;
 
     /** Row cache sizes. Every second server has no row cache, so its reads reach RocksDB. */
     private static final List<String> ROW_CACHE_SIZES = List.of("0", "1MiB");
@@ -46,10 +48,11 @@ public final class TortureCluster implements AutoCloseable {
 
     private final MachineFactory factory;
     private final List<Machine> servers = new ArrayList<>();
-    private final List<FlareDb> clients = new ArrayList<>();
+    private final Map<String, FlareDb> clients = new LinkedHashMap<>();
     private final String endpoints;
     private final @Nullable TortureCredentials credentials; // null without TLS
     private final FlareDb operator;
+    private final FlareDb maintenance;
     private final ReplicaPlacement placement;
     private final PdGroup pd;
     private final int regions;
@@ -90,7 +93,8 @@ public final class TortureCluster implements AutoCloseable {
                         ? FlareDbOptions.defaults()
                         : FlareDbOptions.defaults()
                                 .withCredentials(credentials.root().channelCredentials());
-        operator = connect(endpoints, root.withTimeout(Duration.ofSeconds(5)));
+        operator = connect("operator", endpoints, root.withTimeout(Duration.ofSeconds(5)));
+        maintenance = connect("maintenance", endpoints, root.withTimeout(Duration.ofSeconds(15)));
         placement = new ReplicaPlacement(operator, servers);
         pd = new PdGroup(servers, replicas == 5 ? 5 : 3, root.credentials());
     }
@@ -169,6 +173,11 @@ public final class TortureCluster implements AutoCloseable {
         return operator;
     }
 
+    /** Like {@link #operator}, with a timeout that allows for the compaction of a store. */
+    public FlareDb maintenance() {
+        return maintenance;
+    }
+
     /** Returns the server that has corrupt data, if any. Thread-safe. */
     public Optional<Machine> corruptServer() {
         return servers.stream().filter(Machine::hasCorruptData).findFirst();
@@ -186,26 +195,26 @@ public final class TortureCluster implements AutoCloseable {
         return placement;
     }
 
-    /** Returns all clients, including those of the workload. */
-    public List<FlareDb> clients() {
+    /** Returns all clients by description, including those of the workload. */
+    public Map<String, FlareDb> clients() {
         return clients;
     }
 
-    /** Creates a client that is closed with the cluster. */
-    public FlareDb client(Duration timeout) {
-        return connect(endpoints, nextClientOptions(timeout));
+    /** Creates a client that is closed with the cluster. Its name must be unique. */
+    public FlareDb client(String name, Duration timeout) {
+        return connect(name, endpoints, nextClientOptions(timeout));
     }
 
     /**
      * Like {@link #client}, but the client connects only to the given node and the next one, which
      * forward its requests. One of the two remains if a fault affects one node.
      */
-    public FlareDb forwardingClient(int node, Duration timeout) {
+    public FlareDb forwardingClient(String name, int node, Duration timeout) {
         String addresses =
                 factory.address(node % servers.size())
                         + ","
                         + factory.address((node + 1) % servers.size());
-        return connect(addresses, nextClientOptions(timeout).withEndpointsOnly(true));
+        return connect(name, addresses, nextClientOptions(timeout).withEndpointsOnly(true));
     }
 
     /** Opens a gRPC channel to each node. The caller must close them. */
@@ -240,9 +249,11 @@ public final class TortureCluster implements AutoCloseable {
         return options.withTimeout(timeout);
     }
 
-    private FlareDb connect(String addresses, FlareDbOptions options) {
+    private FlareDb connect(String name, String addresses, FlareDbOptions options) {
         FlareDb client = FlareDb.connect(addresses, options);
-        clients.add(client);
+        clients.put(
+                "%s client %s".formatted(options.endpointsOnly() ? "forwarding" : "direct", name),
+                client);
         return client;
     }
 
@@ -287,7 +298,7 @@ public final class TortureCluster implements AutoCloseable {
 
     /** Closes the clients and stops all processes, after which their logs are complete. */
     public void stop() {
-        clients.forEach(FlareDb::close);
+        clients.values().forEach(FlareDb::close);
         servers.forEach(machine -> machine.node().close());
     }
 

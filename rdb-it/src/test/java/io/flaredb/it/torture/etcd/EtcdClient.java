@@ -24,6 +24,7 @@ import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.rpc.ByteStrings;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
@@ -81,6 +82,7 @@ final class EtcdClient {
 
     /** Rethrows a failure unless an injected fault can explain it. */
     static void requireExplained(Status status) {
+        ThreadDiagnostics.recordError(status.asException());
         switch (status.getCode()) {
             case INVALID_ARGUMENT, PERMISSION_DENIED, UNAUTHENTICATED, UNIMPLEMENTED ->
                     throw status.asRuntimeException();

@@ -8,14 +8,19 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.load.Pacer;
+import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.it.torture.workload.KeyPool;
+import io.flaredb.it.torture.workload.LoadThreads;
 import java.time.Duration;
 import java.util.List;
 import java.util.Random;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Splits regions at the workload's keys and merges neighbors, on its own threads. Thread-safe. */
+/**
+ * Splits regions at the workload's keys and merges neighbors, on its own threads. Thread-safe once
+ * it has started.
+ */
 public final class RangeChanger {
     private static final int THREADS = 2;
     private static final int MAX_EXTRA_REGIONS = 8;
@@ -23,13 +28,13 @@ public final class RangeChanger {
 
     private final FlareDb operator;
     private final int initialRegions;
-    private final List<Thread> threads = new CopyOnWriteArrayList<>();
+    private final LoadThreads threads;
     private final AtomicLong splits = new AtomicLong();
     private final AtomicLong merges = new AtomicLong();
     private volatile boolean paused;
-    private volatile boolean stopped;
 
-    public RangeChanger(FlareDb operator, int initialRegions) {
+    public RangeChanger(FlareDb operator, int initialRegions, ProblemLog problems) {
+        this.threads = new LoadThreads(problems);
         this.operator = operator;
         this.initialRegions = initialRegions;
     }
@@ -37,8 +42,7 @@ public final class RangeChanger {
     public void start(long seed) {
         for (int i = 0; i < THREADS; i++) {
             Random random = new Random(seed + i);
-            threads.add(
-                    Thread.ofPlatform().daemon().name("range-changer").start(() -> run(random)));
+            threads.add("range-changer-" + i, Double.POSITIVE_INFINITY, () -> step(random));
         }
     }
 
@@ -48,10 +52,7 @@ public final class RangeChanger {
     }
 
     public void stop() throws InterruptedException {
-        stopped = true;
-        for (Thread thread : threads) {
-            thread.join();
-        }
+        threads.stop();
     }
 
     /** Returns the number of acknowledged splits. */
@@ -64,16 +65,14 @@ public final class RangeChanger {
         return merges.get();
     }
 
-    private void run(Random random) {
-        while (!stopped) {
-            try {
-                Pacer.sleep(Duration.ofMillis(random.nextInt(50, 700)));
-                if (!paused) {
-                    change(random);
-                }
-            } catch (FlareDbException e) {
-                // A fault or the other thread prevented the change.
+    private void step(Random random) {
+        Pacer.sleep(Duration.ofMillis(random.nextInt(50, 700)));
+        try {
+            if (!paused) {
+                change(random);
             }
+        } catch (FlareDbException e) { // a fault or the other thread prevented the change
+            ThreadDiagnostics.recordError(e);
         }
     }
 

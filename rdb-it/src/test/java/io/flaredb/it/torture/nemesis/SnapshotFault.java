@@ -1,23 +1,26 @@
 package io.flaredb.it.torture.nemesis;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.RawKv;
+import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.workload.KeyPool;
 import java.util.List;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.random.RandomGenerator;
 
 /**
- * Stops a server and writes until the others have compacted their logs, so that it must catch up
- * from snapshots. Sometimes the server's data is wiped, and it returns as a new store.
+ * Stops a server, writes, and compacts the logs of the others, so that it must catch up from
+ * snapshots. Sometimes the server's data is wiped, and it returns as a new store.
+ *
+ * <p>Writing until the logs are compacted automatically would take minutes on a busy machine.
  */
 final class SnapshotFault implements Fault {
-    /** Low, because concurrent writes share a log entry and compaction counts entries. */
-    private static final int IN_FLIGHT = 4;
-
     @Override
     public Injection inject(TortureCluster cluster, RandomGenerator random) throws Exception {
         boolean wiped = random.nextInt(3) == 0;
@@ -26,53 +29,46 @@ final class SnapshotFault implements Fault {
             wiped = false; // the corrupt server may need a wipe too; see CorruptionFault
         }
         victims.forEach(victim -> victim.node().kill());
-        // Each compaction retains the entries since the previous one.
-        int writes = 3 * TortureCluster.SNAPSHOT_COUNT;
-        int missed = 0;
-        for (int region = 0; region < cluster.regions(); region++) {
-            missed += write(cluster, region, writes);
-        }
+        long compacted = compactWhileWriting(cluster);
         if (wiped) {
             victims.forEach(Machine::wipe);
         }
         String text =
-                "%s %s and misses %d writes"
+                "%s %s and misses the log compaction of %d stores"
                         .formatted(
                                 Victims.names(victims),
                                 wiped ? "loses its data" : "is down",
-                                missed);
-        return new Injection(text, !victims.isEmpty() && (wiped || missed >= writes));
+                                compacted);
+        return new Injection(text, !victims.isEmpty() && (wiped || compacted > 0));
     }
 
-    /**
-     * Writes to one region and stops at the first failure. A failure means that a concurrent fault
-     * blocks the region, and waiting for every write to time out would dominate the run.
-     *
-     * @return the number of acknowledged writes
-     */
-    private static int write(TortureCluster cluster, int region, int writes)
-            throws InterruptedException {
-        Semaphore window = new Semaphore(IN_FLIGHT);
-        AtomicInteger acknowledged = new AtomicInteger();
-        AtomicBoolean failed = new AtomicBoolean();
-        for (int i = 0; i < writes && !failed.get(); i++) {
-            window.acquire();
-            cluster.operator()
-                    .raw()
-                    .async()
-                    .put(
-                            Bytes.utf8(KeyPool.keyOf(region, "missed" + i % 100)),
-                            Bytes.utf8("value " + i))
-                    .whenComplete((done, failure) -> {
-                        if (failure == null) {
-                            acknowledged.incrementAndGet();
-                        } else {
-                            failed.set(true);
-                        }
-                        window.release();
-                    });
+    /** Returns the number of compacted stores. The client's timeout bounds the duration. */
+    private static long compactWhileWriting(TortureCluster cluster) {
+        Cluster admin = cluster.maintenance().cluster();
+        List<Future<CompactionResult>> compactions;
+        try (ExecutorService threads = Executors.newCachedThreadPool()) {
+            compactions =
+                    cluster.servers().stream()
+                            .filter(Machine::isRunning)
+                            .map(server -> server.node().storeId())
+                            .map(store -> threads.submit(() -> admin.compactStore(store)))
+                            .toList();
+            // A store compacts a log in several rounds, each of which needs a new entry.
+            for (int region = 0; region < cluster.regions(); region++) {
+                Bytes key = Bytes.utf8(KeyPool.keyOf(region, "missed"));
+                threads.execute(() -> writeUntilDone(cluster.operator().raw(), key, compactions));
+            }
         }
-        window.acquire(IN_FLIGHT);
-        return acknowledged.get();
+        return compactions.stream().filter(each -> each.state() == Future.State.SUCCESS).count();
+    }
+
+    private static void writeUntilDone(RawKv raw, Bytes key, List<? extends Future<?>> tasks) {
+        try {
+            for (int i = 0; !tasks.stream().allMatch(Future::isDone); i++) {
+                raw.put(key, Bytes.utf8("value " + i));
+            }
+        } catch (FlareDbException e) {
+            // A concurrent fault blocks the region.
+        }
     }
 }

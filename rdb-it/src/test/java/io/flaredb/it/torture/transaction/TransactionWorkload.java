@@ -5,15 +5,18 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.it.history.append.Anomaly;
 import io.flaredb.it.history.append.ListAppendChecker;
 import io.flaredb.it.history.append.ListTransaction;
+import io.flaredb.it.load.Pacer;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.workload.LoadThreads;
 import io.flaredb.it.torture.workload.OperationExecutor;
 import io.flaredb.it.torture.workload.OperationStats;
 import io.flaredb.it.torture.workload.OperationStats.Kind;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
+import io.flaredb.net.flow.Deadline;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletionException;
@@ -106,13 +109,25 @@ public final class TransactionWorkload {
         return () -> operation.accept(clients.get(random.nextInt(clients.size())), random);
     }
 
+    /** Like {@link #stop}, but first waits up to a limit for every operation type to succeed. */
+    public void stopAfterProgress(Duration limit) throws InterruptedException {
+        Deadline deadline = Deadline.after(limit);
+        Pacer pacer = new Pacer(MIN_STEPS_PER_SECOND);
+        while (!unacknowledgedKinds().isEmpty() && !deadline.isExpired()) {
+            pacer.await();
+        }
+        stop();
+    }
+
+    private List<Kind> unacknowledgedKinds() {
+        return KINDS.stream().filter(kind -> stats.of(kind, Outcome.ACKNOWLEDGED) == 0).toList();
+    }
+
     /** Stops the threads, and reports the operation types that never succeeded. */
     public void stop() throws InterruptedException {
         threads.stop();
-        for (Kind kind : KINDS) {
-            if (stats.of(kind, Outcome.ACKNOWLEDGED) == 0) {
-                problems.report(ProblemLog.Kind.NO_PROGRESS, "no " + kind + " was acknowledged");
-            }
+        for (Kind kind : unacknowledgedKinds()) {
+            problems.report(ProblemLog.Kind.NO_PROGRESS, "no " + kind + " was acknowledged");
         }
     }
 

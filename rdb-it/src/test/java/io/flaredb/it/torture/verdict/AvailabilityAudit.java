@@ -39,7 +39,8 @@ public final class AvailabilityAudit {
      * Repeats all probes concurrently, until each has succeeded a few times or has been reported.
      */
     public void check(String fault) {
-        try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+        // Platform threads, because a thread dump omits virtual ones.
+        try (ExecutorService threads = Executors.newCachedThreadPool()) {
             probes.forEach((name, probe) ->
                     threads.execute(() -> repeat(name + " during " + fault, probe)));
         }

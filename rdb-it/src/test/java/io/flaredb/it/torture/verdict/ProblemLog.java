@@ -51,16 +51,34 @@ public final class ProblemLog {
     /** Bounds the memory and the size of the report. */
     private static final int MAX_MESSAGES_PER_KIND = 20;
 
+    private static final int MAX_THREAD_DUMPS = 3;
+
     @GuardedBy("this")
     private final Map<Kind, Integer> counts = new EnumMap<>(Kind.class);
 
     @GuardedBy("this")
     private final List<String> messages = new ArrayList<>();
 
+    @GuardedBy("this")
+    private final List<String> threadDumps = new ArrayList<>();
+
     public synchronized void report(Kind kind, String text) {
         int count = counts.merge(kind, 1, Integer::sum);
         if (count <= MAX_MESSAGES_PER_KIND) {
             messages.add(kind + ": " + text);
+        }
+    }
+
+    /**
+     * Reports a thread that makes no progress, with its last error and a dump of all threads.
+     *
+     * @param text follows the thread's name
+     */
+    public synchronized void reportStall(Kind kind, Thread thread, String text) {
+        String stall = thread.getName() + " " + text;
+        report(kind, stall + "; " + ThreadDiagnostics.describe(thread));
+        if (threadDumps.size() < MAX_THREAD_DUMPS) {
+            threadDumps.add(stall + ", " + ThreadDiagnostics.dump());
         }
     }
 
@@ -80,5 +98,17 @@ public final class ProblemLog {
     /** Returns the first messages of each kind, in the order in which they were reported. */
     public synchronized List<String> all() {
         return List.copyOf(messages);
+    }
+
+    /** Returns the report's lines about the problems, or none if there is no problem. */
+    public synchronized List<String> markdown() {
+        List<String> lines = new ArrayList<>();
+        if (!none()) {
+            lines.addAll(List.of("", "## Problems", "", "```", String.join("\n", messages), "```"));
+        }
+        for (String dump : threadDumps) {
+            lines.addAll(List.of("", "### Thread dump", "", "```", dump, "```"));
+        }
+        return lines;
     }
 }

@@ -2,6 +2,8 @@ package io.flaredb.it.torture.workload;
 
 import io.flaredb.it.load.Pacer;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
+import io.flaredb.net.flow.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -10,7 +12,7 @@ import java.util.List;
  * Threads that each repeat one workload step until they are stopped. An exception in a step is
  * reported as a problem and the thread continues, so that the load cannot decline unnoticed.
  *
- * <p>Confined to the main thread of the run.
+ * <p>Not thread-safe. Add all threads before the thread that stops them starts.
  */
 public final class LoadThreads {
     /** A step is an operation and possibly its resolution, which take up to 10 s each. */
@@ -30,7 +32,8 @@ public final class LoadThreads {
      * @param perSecond maximum number of steps per second
      */
     public void add(String name, double perSecond, Runnable step) {
-        threads.add(Thread.ofPlatform().name(name).start(() -> repeat(name, perSecond, step)));
+        threads.add(
+                Thread.ofPlatform().daemon().name(name).start(() -> repeat(name, perSecond, step)));
     }
 
     private void repeat(String name, double perSecond, Runnable step) {
@@ -48,11 +51,16 @@ public final class LoadThreads {
             step.run();
         } catch (Throwable e) { // a dead thread would silently reduce the load
             problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, name + ": " + e);
+            ThreadDiagnostics.recordError(e);
         }
     }
 
-    /** Stops and joins all threads. A thread that terminated early is reported as a problem. */
+    /** Stops and joins all threads. Reports those that terminated early or do not stop. */
     public void stop() throws InterruptedException {
+        stop(Deadline.after(STEP_TIMEOUT));
+    }
+
+    void stop(Deadline deadline) throws InterruptedException {
         for (Thread thread : threads) {
             if (!thread.isAlive()) {
                 problems.report(
@@ -62,9 +70,8 @@ public final class LoadThreads {
         }
         stopped = true;
         for (Thread thread : threads) {
-            if (!thread.join(STEP_TIMEOUT)) {
-                problems.report(
-                        ProblemLog.Kind.UNEXPECTED_ERROR, thread.getName() + " did not stop");
+            if (!thread.join(Duration.ofNanos(deadline.remainingNanos()))) {
+                problems.reportStall(ProblemLog.Kind.UNEXPECTED_ERROR, thread, "did not stop");
             }
         }
     }

@@ -12,6 +12,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.history.Recorder.Call;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import java.util.List;
 import java.util.function.Function;
@@ -74,6 +75,7 @@ public final class OperationExecutor {
             stats.record(kind, Outcome.ACKNOWLEDGED);
             return new Result.Completed<>(response);
         } catch (FlareDbException e) {
+            ThreadDiagnostics.recordError(e);
             return switch (e) {
                 case UnavailableException unavailable -> noEffect(kind, calls);
                 case RequestRejectedException refused -> {
@@ -175,6 +177,7 @@ public final class OperationExecutor {
 
     /** Counts a failure, and reports it unless an injected fault explains it. */
     void recordFailure(OperationStats.Kind kind, Throwable failure) {
+        ThreadDiagnostics.recordError(failure);
         stats.count(kind, hadNoEffect(failure) ? Outcome.FAILED : Outcome.UNKNOWN);
         boolean explained =
                 switch (failure) {
@@ -233,6 +236,7 @@ public final class OperationExecutor {
                 case Result.Unknown<A> unknown -> unknown(kind, keys);
             };
         } catch (OutcomeUnknownException e) {
+            ThreadDiagnostics.recordError(e);
             return unknown(kind, keys);
         } catch (RuntimeException e) {
             return failed(e, kind, keys);

@@ -47,11 +47,12 @@ public final class OperationStats {
 
     private static final int SECONDS_PER_DAY = 24 * 60 * 60;
     private static final int MAX_DAYS = 4; // covers the longest run at the minimum rate
+    private static final long NO_LOAD = Long.MAX_VALUE; // makes every gap negative
 
     private final AtomicLongArray counts =
             new AtomicLongArray(Kind.values().length * Outcome.values().length);
     private final AtomicLongArray bySecond = new AtomicLongArray(SECONDS_PER_DAY * MAX_DAYS);
-    private final AtomicLong lastNanos = new AtomicLong();
+    private final AtomicLong lastNanos = new AtomicLong(NO_LOAD);
     private final AtomicLong longestGapNanos = new AtomicLong();
     private final AtomicLong resolved = new AtomicLong();
     private final long startNanos = System.nanoTime();
@@ -65,6 +66,16 @@ public final class OperationStats {
             long before = lastNanos.getAndAccumulate(now, Math::max);
             longestGapNanos.accumulateAndGet(now - before, Math::max);
         }
+    }
+
+    /** Starts to measure gaps. Outside the load, a gap says nothing about availability. */
+    public void onLoadStarted() {
+        lastNanos.set(nanos());
+    }
+
+    /** Ends the current gap, and measures no further ones. */
+    public void onLoadEnded() {
+        longestGapNanos.accumulateAndGet(nanos() - lastNanos.getAndSet(NO_LOAD), Math::max);
     }
 
     /** Records an operation without counting it toward availability. */
@@ -107,7 +118,9 @@ public final class OperationStats {
         return System.nanoTime() - startNanos;
     }
 
-    /** Returns the longest interval in which no client had an operation acknowledged. */
+    /**
+     * Returns the longest interval of the load in which no client had an operation acknowledged.
+     */
     public long longestGapMillis() {
         return longestGapNanos.get() / 1_000_000;
     }

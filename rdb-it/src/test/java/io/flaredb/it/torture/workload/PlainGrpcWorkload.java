@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.it.torture.TortureOptions;
 import io.flaredb.it.torture.verdict.CounterAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
@@ -91,6 +92,7 @@ public final class PlainGrpcWorkload {
                     counter.audit.highestValue(), result.getVersion(), result.getValue());
             acknowledged.incrementAndGet();
         } catch (StatusRuntimeException e) {
+            ThreadDiagnostics.recordError(e);
             if (mayHaveBeenApplied(e)) {
                 counter.audit.recordUnknown();
                 counter.hasUnknownWrite = true;
@@ -118,6 +120,7 @@ public final class PlainGrpcWorkload {
                     value.isEmpty() ? 0 : Long.parseLong(value.toStringUtf8()));
             return true;
         } catch (StatusRuntimeException e) {
+            ThreadDiagnostics.recordError(e);
             return false;
         }
     }
@@ -126,13 +129,17 @@ public final class PlainGrpcWorkload {
         return FlareKvGrpc.newBlockingStub(node).withDeadlineAfter(TIMEOUT);
     }
 
-    /** Stops the threads, and returns the number of acknowledged writes. */
-    public long stop() throws InterruptedException {
+    /** Stops the threads. */
+    public void stop() throws InterruptedException {
         threads.stop();
         nodes.forEach(ManagedChannel::shutdownNow);
         if (acknowledged.get() == 0) {
             problems.report(ProblemLog.Kind.NO_PROGRESS, "no forwarded write was acknowledged");
         }
+    }
+
+    /** Returns the number of acknowledged writes. */
+    public long acknowledgedWrites() {
         return acknowledged.get();
     }
 }

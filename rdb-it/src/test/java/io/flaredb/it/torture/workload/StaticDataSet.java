@@ -14,6 +14,7 @@ import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.torture.TortureOptions;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import java.util.ArrayList;
 import java.util.HexFormat;
@@ -135,6 +136,7 @@ public final class StaticDataSet {
             compare(written(keys, versioned), found, problems);
             stats.record(kind, Outcome.ACKNOWLEDGED);
         } catch (UnavailableException | RequestRejectedException e) {
+            ThreadDiagnostics.recordError(e);
             stats.record(kind, Outcome.FAILED);
         } catch (CorruptionException e) {
             if (!isInjectedCorruption.test(e)) {

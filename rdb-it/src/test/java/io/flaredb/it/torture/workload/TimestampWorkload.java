@@ -5,6 +5,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -35,9 +36,13 @@ public final class TimestampWorkload {
         this.problems = problems;
         this.threads = new LoadThreads(problems);
         SplittableRandom random = new SplittableRandom(seed);
-        for (FlareDb client : clients) {
+        for (int i = 0; i < clients.size(); i++) {
+            FlareDb client = clients.get(i);
             SplittableRandom own = random.split();
-            threads.add("timestamps", PER_SECOND, () -> request(client, own.nextInt(1, MAX_COUNT)));
+            threads.add(
+                    "timestamps-" + i,
+                    PER_SECOND,
+                    () -> request(client, own.nextInt(1, MAX_COUNT)));
         }
     }
 
@@ -52,6 +57,7 @@ public final class TimestampWorkload {
                 reportViolation(range + " was issued after " + before);
             }
         } catch (UnavailableException e) { // a failed request violates no guarantee
+            ThreadDiagnostics.recordError(e);
             stats.count(OperationStats.Kind.TIMESTAMPS, Outcome.FAILED);
         } catch (CorruptionException e) {
             reportViolation(e.getMessage());

@@ -1,0 +1,54 @@
+package io.flaredb.it.torture;
+
+import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ProblemLog.Kind;
+import io.flaredb.net.flow.Timer;
+import java.time.Duration;
+import java.util.logging.Level;
+import java.util.logging.Logger;
+import org.assertj.core.util.Throwables;
+
+/**
+ * Reports two faults of the clients that no workload can report: a call that blocks the main thread
+ * of the run, and an exception on a timer thread. Thread-safe.
+ */
+final class RunWatchdog implements AutoCloseable {
+    /** The field keeps the logger and its settings alive. */
+    private static final Logger TIMER_LOG = Logger.getLogger(Timer.class.getName());
+
+    private final Timer timer = new Timer("run-watchdog");
+    private final Runnable cancel;
+
+    /**
+     * Starts to watch the calling thread.
+     *
+     * @param abort runs if the watchdog is not closed within the limit
+     */
+    RunWatchdog(Duration limit, ProblemLog problems, Runnable abort) {
+        Thread main = Thread.currentThread();
+        cancel =
+                timer.after(
+                        limit.toNanos(),
+                        () -> {
+                            problems.reportStall(
+                                    Kind.UNEXPECTED_ERROR,
+                                    main,
+                                    "did not finish within " + limit.toMinutes() + " minutes");
+                            abort.run();
+                        });
+        TIMER_LOG.setLevel(Level.SEVERE);
+        TIMER_LOG.setFilter(entry -> {
+            problems.report(
+                    Kind.UNEXPECTED_ERROR,
+                    entry.getMessage() + ": " + Throwables.getStackTrace(entry.getThrown()));
+            return true;
+        });
+    }
+
+    @Override
+    public void close() {
+        TIMER_LOG.setFilter(null);
+        cancel.run();
+        timer.close();
+    }
+}
