@@ -82,8 +82,8 @@ public interface Recipes {
      * @throws InvalidRequestException if an argument is out of range
      * @throws AccessDeniedException if the caller may not read and write the key
      * @throws RequestRejectedException if there are too many leases or watches
-     * @throws UnavailableException if a request times out. The call is safe to retry. If it has
-     *     written the key, the key expires.
+     * @throws UnavailableException if the client's timeout passes. The call is safe to retry. If it
+     *     has written the key, the key expires.
      */
     Registration register(Bytes key, Bytes value, Duration ttl);
 

@@ -17,6 +17,7 @@ import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
@@ -121,7 +122,8 @@ final class AsyncRecipeClient implements AsyncRecipes {
         Objects.requireNonNull(value, "value");
         Objects.requireNonNull(ttl, "ttl");
         return deliver(
-                new KeyRegistration(registrations, key, value, ttl).start(),
+                new KeyRegistration(registrations, key, value, ttl, Deadline.after(requestTimeout))
+                        .start(),
                 registration -> registration,
                 Registration::closeAsync);
     }

@@ -20,6 +20,7 @@ import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
@@ -60,6 +61,7 @@ final class KeyRegistration implements Registration, WatchListener {
     private final Bytes key;
     private final Bytes value;
     private final Duration ttl;
+    private final Deadline startDeadline;
     private final CompletableFuture<Registration> started = new CompletableFuture<>();
     private final CompletableFuture<Void> stopped = new CompletableFuture<>();
 
@@ -81,7 +83,8 @@ final class KeyRegistration implements Registration, WatchListener {
     /** Null unless a request has failed since the registration was last complete. */
     private @Nullable Backoff backoff;
 
-    KeyRegistration(Client client, Bytes key, Bytes value, Duration ttl) {
+    KeyRegistration(Client client, Bytes key, Bytes value, Duration ttl, Deadline startDeadline) {
+        this.startDeadline = startDeadline;
         this.client = client;
         this.loop = new CoordinationLoop(client.timer());
         this.key = key;
@@ -153,6 +156,24 @@ final class KeyRegistration implements Registration, WatchListener {
         // After an outage the lease still exists, and so does the key.
         LeaseRenewer.renewThroughOutages(valid);
         valid.onLost((NonBlockingCallback) () -> loop.execute(() -> onLeaseLost(valid)));
+        if (!started.isDone()) { // not earlier, because the grant's own timeout names the cause
+            CoordinationLoop.Delay timeout =
+                    loop.after(startDeadline.remainingNanos(), this::onStartTimeout);
+            started.whenComplete((registration, error) -> timeout.cancel());
+        }
+    }
+
+    /** The watch and the write would otherwise each get the client's whole timeout again. */
+    private void onStartTimeout() {
+        String step =
+                watch == null ? "its watch was not established" : "its write was not acknowledged";
+        onFailure(
+                new UnavailableException(
+                        "cannot register key "
+                                + key
+                                + ": "
+                                + step
+                                + startDeadline.timeoutSuffix()));
     }
 
     private void onLeaseLost(Lease lost) {

@@ -147,15 +147,14 @@ public final class LeaseRequests {
         return new OutcomeUnknownException(
                 unknown.getMessage(),
                 unknown,
-                () ->
-                        unknown.resolveAsync(Runnable::run)
-                                .exceptionallyCompose(error ->
-                                        CompletableFuture.failedFuture(
-                                                releasingOnResolve(
-                                                        id, keys, Futures.unwrap(error))))
-                                .thenCompose(outcome ->
-                                        new LeaseRequests(kv, deadline.renewed())
-                                                .releaseEnded(id, keys, outcome)));
+                () -> {
+                    var resolution = new LeaseRequests(kv, deadline.renewed()); // for both steps
+                    return unknown.resolveAsync(Runnable::run)
+                            .exceptionallyCompose(error ->
+                                    CompletableFuture.failedFuture(
+                                            releasingOnResolve(id, keys, Futures.unwrap(error))))
+                            .thenCompose(outcome -> resolution.releaseEnded(id, keys, outcome));
+                });
     }
 
     /** Waits until the lease's keys are deleted, if it has ended, and returns {@code outcome}. */

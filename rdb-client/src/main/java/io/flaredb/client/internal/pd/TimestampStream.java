@@ -380,9 +380,16 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
      * lock could then be left without a carrier, which would deadlock.
      */
     private void scheduleSweep(long afterNanos) {
-        timer.after(
-                Math.max(MIN_SWEEP_DELAY_NANOS, Math.min(afterNanos, MAX_SWEEP_DELAY_NANOS)),
-                this::sweep);
+        try {
+            timer.after(
+                    Math.max(MIN_SWEEP_DELAY_NANOS, Math.min(afterNanos, MAX_SWEEP_DELAY_NANOS)),
+                    this::sweep);
+        } catch (Error e) { // for example, out of memory; the next caller schedules the sweep
+            synchronized (this) {
+                sweepScheduled = false;
+            }
+            throw e;
+        }
     }
 
     /**

@@ -51,6 +51,18 @@ public final class CallFailedException extends RuntimeException {
         return new CallFailedException(Status.fromThrowable(error), false, explanation, leader);
     }
 
+    /**
+     * Returns the failure of a call that threw while it was starting. gRPC does that if another
+     * thread shuts the channel down, for example to change the route.
+     */
+    static CallFailedException whileStarting(RuntimeException thrown) {
+        return new CallFailedException(
+                Status.UNAVAILABLE
+                        .withDescription("the call could not be started")
+                        .withCause(thrown),
+                true);
+    }
+
     /** Returns the leader that a redirect names, as {@link PdRedirect#leaderIn} does. */
     public @Nullable String redirect() {
         return redirect;

@@ -32,9 +32,13 @@ public final class StreamingCall<R> {
         ClientCall<Q, R> call =
                 channel.newCall(method, CallOptions.DEFAULT.withStreamTracerFactory(sentTracer));
         StreamingCall<R> started = new StreamingCall<>(call, sentTracer);
-        call.start(started.new Listener(), new Metadata());
-        call.sendMessage(request);
-        call.halfClose();
+        try {
+            call.start(started.new Listener(), new Metadata());
+            call.sendMessage(request);
+            call.halfClose();
+        } catch (RuntimeException e) {
+            started.responses.fail(CallFailedException.whileStarting(e));
+        }
         return started;
     }
 
@@ -45,7 +49,9 @@ public final class StreamingCall<R> {
     public CompletableFuture<R> next() {
         requestedNanos = System.nanoTime();
         CompletableFuture<R> next = responses.next();
-        call.request(1);
+        if (!next.isCompletedExceptionally()) { // the call may not have started
+            call.request(1);
+        }
         return next;
     }
 

@@ -51,7 +51,11 @@ public final class UnaryCall<R> implements StreamObserver<R> {
                                 .withDeadlineAfter(timeoutNanos, TimeUnit.NANOSECONDS)
                                 .withStreamTracerFactory(sentTracer));
         UnaryCall<R> started = new UnaryCall<>(call, sentTracer);
-        ClientCalls.asyncUnaryCall(call, request, started);
+        try {
+            ClientCalls.asyncUnaryCall(call, request, started);
+        } catch (RuntimeException e) {
+            started.result.completeExceptionally(CallFailedException.whileStarting(e));
+        }
         return started;
     }
 

@@ -26,6 +26,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -196,7 +197,7 @@ class TimestampRecoveryTest extends SingleStoreFixture {
                 }
 
                 @Override
-                public void cancel(String message, Throwable cause) {
+                public void cancel(@Nullable String message, @Nullable Throwable cause) {
                     onCancel.run();
                     super.cancel(message, cause);
                 }
