@@ -41,9 +41,10 @@ final class FaultScheduler {
 
     /** Runs rounds until the period ends. The faults of the last round are then healed early. */
     void run() throws Exception {
-        while (!period.hasEnded()) {
+        while (period.allowsFault()) {
             round(plan.next());
         }
+        period.sleepUntilEnd();
     }
 
     private record ActiveFault(FaultType of, Fault fault, long atNanos) {}
@@ -56,7 +57,7 @@ final class FaultScheduler {
             if (!active.isEmpty()) {
                 period.sleep(round.secondFaultDelay());
             }
-            if (!period.hasEnded()) {
+            if (period.allowsFault()) {
                 active.add(begin(of, random.split()));
             }
         }

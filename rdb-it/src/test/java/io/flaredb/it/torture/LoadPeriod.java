@@ -15,6 +15,8 @@ import java.util.concurrent.TimeUnit;
  * thread of the run.
  */
 final class LoadPeriod {
+    private static final Duration MIN_FAULT_TIME = Duration.ofSeconds(10);
+
     private final Deadline deadline;
     private final ProblemLog problems;
     private final CountDownLatch endedEarly = new CountDownLatch(1);
@@ -44,6 +46,15 @@ final class LoadPeriod {
         } catch (InterruptedException | RuntimeException | Error e) {
             problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, "cannot stop a workload: " + e);
         }
+    }
+
+    /** Returns whether enough time remains for a new fault to affect the load. */
+    boolean allowsFault() {
+        return deadline.remainingNanos() > MIN_FAULT_TIME.toNanos();
+    }
+
+    void sleepUntilEnd() {
+        Pacer.sleep(Duration.ofNanos(deadline.remainingNanos()));
     }
 
     boolean hasEnded() {

@@ -4,17 +4,21 @@ import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
+import java.util.List;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import org.assertj.core.util.Throwables;
 
 /**
  * Reports two faults of the clients that no workload can report: a call that blocks the main thread
- * of the run, and an exception on a timer thread. Thread-safe.
+ * of the run, and an exception in a background task. Thread-safe.
  */
 final class RunWatchdog implements AutoCloseable {
-    /** The field keeps the logger and its settings alive. */
-    private static final Logger TIMER_LOG = Logger.getLogger(Timer.class.getName());
+    /** The executors that log the exceptions of their tasks. The field keeps the loggers alive. */
+    private static final List<Logger> EXECUTOR_LOGS =
+            List.of(
+                    Logger.getLogger(Timer.class.getName()),
+                    Logger.getLogger("com.google.common.util.concurrent.SequentialExecutor"));
 
     private final Timer timer = new Timer("run-watchdog");
     private final Runnable cancel;
@@ -36,18 +40,20 @@ final class RunWatchdog implements AutoCloseable {
                                     "did not finish within " + limit.toMinutes() + " minutes");
                             abort.run();
                         });
-        TIMER_LOG.setLevel(Level.SEVERE);
-        TIMER_LOG.setFilter(entry -> {
-            problems.report(
-                    Kind.UNEXPECTED_ERROR,
-                    entry.getMessage() + ": " + Throwables.getStackTrace(entry.getThrown()));
-            return true;
-        });
+        for (Logger log : EXECUTOR_LOGS) {
+            log.setLevel(Level.SEVERE);
+            log.setFilter(entry -> {
+                problems.report(
+                        Kind.UNEXPECTED_ERROR,
+                        entry.getMessage() + ": " + Throwables.getStackTrace(entry.getThrown()));
+                return true;
+            });
+        }
     }
 
     @Override
     public void close() {
-        TIMER_LOG.setFilter(null);
+        EXECUTOR_LOGS.forEach(log -> log.setFilter(null));
         cancel.run();
         timer.close();
     }

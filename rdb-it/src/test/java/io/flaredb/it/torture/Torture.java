@@ -172,160 +172,172 @@ public final class Torture {
             OperationStats stats = new OperationStats();
             Timeline timeline = new Timeline(stats);
             timeline.log("seed=" + options.seed() + " options=" + options);
-            RunWatchdog watchdog =
+            try (RunWatchdog watchdog =
                     new RunWatchdog(
                             options.duration().plus(MAX_OVERRUN),
                             problems,
-                            () -> abort(options, cluster, timeline, problems));
-            RangeChanger rangeChanger =
-                    new RangeChanger(cluster.operator(), options.regions(), problems);
-            Recovery recovery = new Recovery(cluster, problems, timeline, rangeChanger);
-            recovery.awaitHealthy();
-            FlareDb longTimeoutClient = cluster.client("setup", LONG_TIMEOUT);
-            StaticDataSet.write(longTimeoutClient, options.regions());
-            LoadPeriod period = new LoadPeriod(options.duration(), problems);
-            stats.onLoadStarted();
-            timeline.log("load started");
-            Predicate<CorruptionException> isInjectedCorruption = cluster::isFromCorruptServer;
-            StaticDataSet staticData =
-                    new StaticDataSet(
-                            cluster.client("static", STATIC_READ_TIMEOUT),
-                            options,
-                            stats,
-                            problems,
-                            isInjectedCorruption);
-            List<FlareDb> clients = clients(cluster, options);
-            TransactionWorkload transactions =
-                    new TransactionWorkload(
-                            longTimeoutClient,
-                            options.regions(),
-                            new OperationExecutor(
-                                    stats, problems, isInjectedCorruption, options.disksFail()),
-                            stats,
-                            problems);
-            transactions.start(clients, options.rate(), options.seed() + 2);
-            Workload workload =
-                    new Workload(options, clients, stats, problems, isInjectedCorruption);
-            CoordinationWorkload coordination =
-                    new CoordinationWorkload(
-                            options,
-                            clients,
-                            cluster.connector(TIMEOUTS.getFirst()),
-                            stats,
-                            problems,
-                            isInjectedCorruption);
-            TimestampWorkload timestamps =
-                    new TimestampWorkload(
-                            timestampClients(cluster), options.seed(), stats, problems);
-            PlainGrpcWorkload plainGrpc =
-                    new PlainGrpcWorkload(options, cluster.openChannels(), problems);
-            EtcdWorkload etcd =
-                    new EtcdWorkload(
-                            options,
-                            cluster.openEtcdChannels(false),
-                            cluster.openEtcdChannels(true),
-                            problems);
-            FaultPlan plan = new FaultPlan(options.seed(), options.faults());
-            AvailabilityAudit availability =
-                    new AvailabilityAudit(
-                            probes(clients, options.regions()), stats::nanos, problems);
-            FaultScheduler scheduler =
-                    new FaultScheduler(
-                            cluster, plan, period, recovery, availability, timeline, problems);
-            if (options.faults().contains(FaultType.SPLIT)) {
-                rangeChanger.start(options.seed());
+                            () -> abort(options, directory, cluster, timeline, problems))) {
+                return loadAndCheck(options, cluster, stats, timeline, problems, watchdog);
+            } catch (Exception | Error e) { // keeps the problems and thread dumps so far
+                TortureReport.writeAborted(options, timeline, problems);
+                throw e;
             }
-            period.atEnd(
-                    () -> timeline.log("load ended"),
-                    stats::onLoadEnded,
-                    rangeChanger::stop,
-                    timestamps::stop,
-                    plainGrpc::stop,
-                    etcd::stop,
-                    workload::stop,
-                    staticData::stop,
-                    () ->
-                            transactions.stopAfterProgress(
-                                    MIN_PROGRESS_TIME.minus(options.duration())),
-                    coordination::stop);
-            boolean unrecovered = false;
+        }
+    }
+
+    private static TortureReport loadAndCheck(
+            TortureOptions options,
+            TortureCluster cluster,
+            OperationStats stats,
+            Timeline timeline,
+            ProblemLog problems,
+            RunWatchdog watchdog)
+            throws Exception {
+        RangeChanger rangeChanger =
+                new RangeChanger(cluster.operator(), options.regions(), problems);
+        Recovery recovery = new Recovery(cluster, problems, timeline, rangeChanger);
+        recovery.awaitHealthy();
+        FlareDb longTimeoutClient = cluster.client("setup", LONG_TIMEOUT);
+        StaticDataSet.write(longTimeoutClient, options.regions());
+        LoadPeriod period = new LoadPeriod(options.duration(), problems);
+        stats.onLoadStarted();
+        timeline.log("load started");
+        Predicate<CorruptionException> isInjectedCorruption = cluster::isFromCorruptServer;
+        StaticDataSet staticData =
+                new StaticDataSet(
+                        cluster.client("static", STATIC_READ_TIMEOUT),
+                        options,
+                        stats,
+                        problems,
+                        isInjectedCorruption);
+        List<FlareDb> clients = clients(cluster, options);
+        TransactionWorkload transactions =
+                new TransactionWorkload(
+                        longTimeoutClient,
+                        options.regions(),
+                        new OperationExecutor(
+                                stats, problems, isInjectedCorruption, options.disksFail()),
+                        stats,
+                        problems);
+        transactions.start(clients, options.rate(), options.seed() + 2);
+        Workload workload = new Workload(options, clients, stats, problems, isInjectedCorruption);
+        CoordinationWorkload coordination =
+                new CoordinationWorkload(
+                        options,
+                        clients,
+                        cluster.connector(TIMEOUTS.getFirst()),
+                        stats,
+                        problems,
+                        isInjectedCorruption);
+        TimestampWorkload timestamps =
+                new TimestampWorkload(timestampClients(cluster), options.seed(), stats, problems);
+        PlainGrpcWorkload plainGrpc =
+                new PlainGrpcWorkload(options, cluster.openChannels(), problems);
+        EtcdWorkload etcd =
+                new EtcdWorkload(
+                        options,
+                        cluster.openEtcdChannels(false),
+                        cluster.openEtcdChannels(true),
+                        problems);
+        FaultPlan plan = new FaultPlan(options.seed(), options.faults());
+        AvailabilityAudit availability =
+                new AvailabilityAudit(probes(clients, options.regions()), stats::nanos, problems);
+        FaultScheduler scheduler =
+                new FaultScheduler(
+                        cluster, plan, period, recovery, availability, timeline, problems);
+        if (options.faults().contains(FaultType.SPLIT)) {
+            rangeChanger.start(options.seed());
+        }
+        period.atEnd(
+                () -> timeline.log("load ended"),
+                stats::onLoadEnded,
+                rangeChanger::stop,
+                timestamps::stop,
+                plainGrpc::stop,
+                etcd::stop,
+                workload::stop,
+                staticData::stop,
+                () -> transactions.stopAfterProgress(MIN_PROGRESS_TIME.minus(options.duration())),
+                coordination::stop);
+        boolean unrecovered = false;
+        try {
+            scheduler.run();
+        } catch (NotRecoveredException e) {
+            unrecovered = true;
+            timeline.log("aborted: " + e.getMessage());
+        } catch (Exception e) { // still check the history recorded so far
+            timeline.log("fault injection stopped early: " + e);
+            problems.report(
+                    ProblemLog.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
+        }
+        period.finish();
+        if (!unrecovered) {
             try {
-                scheduler.run();
+                recovery.awaitHealthy();
+                recovery.awaitClients();
             } catch (NotRecoveredException e) {
                 unrecovered = true;
                 timeline.log("aborted: " + e.getMessage());
-            } catch (Exception e) { // still check the history recorded so far
-                timeline.log("fault injection stopped early: " + e);
-                problems.report(
-                        ProblemLog.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
             }
-            period.finish();
-            if (!unrecovered) {
-                try {
-                    recovery.awaitHealthy();
-                    recovery.awaitClients();
-                } catch (NotRecoveredException e) {
-                    unrecovered = true;
-                    timeline.log("aborted: " + e.getMessage());
-                }
-            }
-            FlareDb reader =
-                    unrecovered
-                            ? cluster.client("final-reads", UNRECOVERED_READ_TIMEOUT)
-                            : longTimeoutClient;
-            workload.readAll(reader);
-            staticData.readAll(reader);
-            if (!unrecovered) {
-                transactions.checkFinalState(reader);
-            }
-            CoordinationWorkload.Coverage coverage =
-                    coordination.check(reader, !unrecovered, timeline.earlyTrims());
-            long etcdRevisions = etcd.check(!unrecovered);
-            recovery.checkExits();
-            cluster.stop();
-            watchdog.close(); // the checkers have their own time limit
-            Duration checkTime = options.duration().dividedBy(2);
-            HistoryCheck verdicts =
-                    HistoryCheck.of(
-                            workload,
-                            checkTime.compareTo(MIN_CHECK_TIME) < 0 ? MIN_CHECK_TIME : checkTime,
-                            problems,
-                            options.report());
-            transactions.checkHistory(options.report());
-            timeline.log("histories checked");
-            TortureReport report =
-                    new TortureReport(
-                            options,
-                            stats,
-                            timeline,
-                            problems,
-                            verdicts,
-                            coverage,
-                            countLogLines(options.report(), SNAPSHOT_INSTALLED),
-                            countLogLines(options.report(), STEP_STARTED),
-                            rangeChanger.splits(),
-                            rangeChanger.merges(),
-                            plainGrpc.acknowledgedWrites(),
-                            etcdRevisions);
-            report.write();
-            if (report.verdict() == Verdict.HOLDS) {
-                cluster.discardData();
-            }
-            return report;
         }
+        FlareDb reader =
+                unrecovered
+                        ? cluster.client("final-reads", UNRECOVERED_READ_TIMEOUT)
+                        : longTimeoutClient;
+        workload.readAll(reader);
+        staticData.readAll(reader);
+        if (!unrecovered) {
+            transactions.checkFinalState(reader);
+        }
+        CoordinationWorkload.Coverage coverage =
+                coordination.check(reader, !unrecovered, timeline.earlyTrims());
+        long etcdRevisions = etcd.check(!unrecovered);
+        recovery.checkExits();
+        cluster.stop();
+        watchdog.close(); // the checkers have their own time limit
+        Duration checkTime = options.duration().dividedBy(2);
+        HistoryCheck verdicts =
+                HistoryCheck.of(
+                        workload,
+                        checkTime.compareTo(MIN_CHECK_TIME) < 0 ? MIN_CHECK_TIME : checkTime,
+                        problems,
+                        options.report());
+        transactions.checkHistory(options.report());
+        timeline.log("histories checked");
+        TortureReport report =
+                new TortureReport(
+                        options,
+                        stats,
+                        timeline,
+                        problems,
+                        verdicts,
+                        coverage,
+                        countLogLines(options.report(), SNAPSHOT_INSTALLED),
+                        countLogLines(options.report(), STEP_STARTED),
+                        rangeChanger.splits(),
+                        rangeChanger.merges(),
+                        plainGrpc.acknowledgedWrites(),
+                        etcdRevisions);
+        report.write();
+        if (report.verdict() == Verdict.HOLDS) {
+            cluster.discardData();
+        }
+        return report;
     }
 
     /** Ends a run whose main thread is blocked. */
     @SuppressWarnings({"SystemOut", "SystemExitOutsideMain"}) // command-line tool
     private static void abort(
             TortureOptions options,
+            Path directory,
             TortureCluster cluster,
             Timeline timeline,
             ProblemLog problems) {
         try {
             timeline.log("aborted: the run has exceeded its time limit");
             TortureReport.writeAborted(options, timeline, problems);
-            cluster.servers().forEach(machine -> machine.node().close()); // saves their logs
+            cluster.closeMachines();
+            System.out.println("torture: data directories are kept in " + directory);
             System.out.println("torture: report in " + options.report());
         } catch (IOException e) {
             System.err.println("torture: cannot write the report: " + e);

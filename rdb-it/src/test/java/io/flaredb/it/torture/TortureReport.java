@@ -150,11 +150,7 @@ record TortureReport(
     /** Writes {@code report.md} for a run whose histories could not be checked. */
     static void writeAborted(TortureOptions options, Timeline timeline, ProblemLog problems)
             throws IOException {
-        write(
-                List.of("**The run was aborted at its time limit.**", ""),
-                options,
-                timeline,
-                problems);
+        write(List.of("**The run was aborted.**", ""), options, timeline, problems);
     }
 
     private static void write(

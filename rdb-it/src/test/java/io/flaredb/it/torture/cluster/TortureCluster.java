@@ -309,7 +309,13 @@ public final class TortureCluster implements AutoCloseable {
 
     @Override
     public void close() {
-        stop();
+        clients.values().forEach(FlareDb::close);
+        closeMachines();
+    }
+
+    /** Like {@link #close}, but leaves the clients open, because they may be blocked. */
+    public void closeMachines() {
+        servers.forEach(machine -> machine.node().close());
         if (keepData) {
             servers.forEach(Machine::keepData);
         }

@@ -24,10 +24,7 @@ import java.util.function.BiConsumer;
 import java.util.random.RandomGenerator;
 import java.util.stream.Gatherers;
 
-/**
- * Runs the list-append and bank workloads, and checks their results. Confined to the main thread of
- * the run.
- */
+/** Runs the list-append and bank workloads, and checks their results. Not thread-safe. */
 public final class TransactionWorkload {
     /** The file in the report directory that holds the history after an anomaly. */
     private static final String HISTORY_FILE = "list-append.txt";

@@ -2,10 +2,11 @@ package io.flaredb.it.torture.verdict;
 
 import io.flaredb.client.FlareDbException;
 import io.flaredb.it.load.Pacer;
+import io.flaredb.net.flow.Deadline;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.function.LongSupplier;
 
 /**
@@ -15,6 +16,9 @@ import java.util.function.LongSupplier;
 public final class AvailabilityAudit {
     /** Long enough for a failover on a busy machine. */
     static final Duration MAX_OUTAGE = Duration.ofSeconds(30);
+
+    /** Allows for the longest outage before each success, so only a blocked call takes longer. */
+    private static final Duration MAX_DURATION = Duration.ofSeconds(150);
 
     private static final int REQUIRED_SUCCESSES = 3;
     private static final double ATTEMPTS_PER_SECOND = 20;
@@ -38,12 +42,17 @@ public final class AvailabilityAudit {
     /**
      * Repeats all probes concurrently, until each has succeeded a few times or has been reported.
      */
-    public void check(String fault) {
-        // Platform threads, because a thread dump omits virtual ones.
-        try (ExecutorService threads = Executors.newCachedThreadPool()) {
-            probes.forEach((name, probe) ->
-                    threads.execute(() -> repeat(name + " during " + fault, probe)));
-        }
+    public void check(String fault) throws InterruptedException {
+        check(fault, Deadline.after(MAX_DURATION));
+    }
+
+    void check(String fault, Deadline deadline) throws InterruptedException {
+        List<Thread> threads = new ArrayList<>();
+        probes.forEach((operation, probe) -> {
+            String name = operation + " during " + fault;
+            threads.add(Thread.ofPlatform().daemon().name(name).start(() -> repeat(name, probe)));
+        });
+        problems.joinOrReport(threads, deadline, ProblemLog.Kind.NO_FAILOVER, "did not return");
     }
 
     private void repeat(String name, Runnable probe) {
@@ -59,6 +68,7 @@ public final class AvailabilityAudit {
                 successes++;
                 sinceNanos = nanoClock.getAsLong();
             } catch (FlareDbException e) {
+                ThreadDiagnostics.recordError(e);
                 if (outage.compareTo(MAX_OUTAGE) >= 0) {
                     problems.report(
                             ProblemLog.Kind.NO_FAILOVER,

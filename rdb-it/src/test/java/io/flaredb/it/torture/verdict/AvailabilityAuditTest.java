@@ -4,8 +4,10 @@ import static io.flaredb.it.torture.verdict.AvailabilityAudit.MAX_OUTAGE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.client.UnavailableException;
+import io.flaredb.net.flow.Deadline;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.IntPredicate;
@@ -16,7 +18,7 @@ class AvailabilityAuditTest {
     private final ProblemLog problems = new ProblemLog();
 
     @Test
-    void reportsOneFailingProbeAlthoughAnotherSucceeds() {
+    void reportsOneFailingProbeAlthoughAnotherSucceeds() throws InterruptedException {
         check(MAX_OUTAGE.dividedBy(2), attempt -> true);
 
         assertThat(problems.all())
@@ -26,27 +28,42 @@ class AvailabilityAuditTest {
     }
 
     @Test
-    void reportsAnOutageThatBeginsAfterASuccess() {
+    void reportsAnOutageThatBeginsAfterASuccess() throws InterruptedException {
         check(MAX_OUTAGE.dividedBy(2), attempt -> attempt > 1);
 
         assertThat(problems.count(ProblemLog.Kind.NO_FAILOVER)).isOne();
     }
 
     @Test
-    void acceptsSeveralShortOutages() {
+    void acceptsSeveralShortOutages() throws InterruptedException {
         check(MAX_OUTAGE.dividedBy(2), attempt -> attempt % 2 == 1);
 
         assertThat(problems.all()).isEmpty();
     }
 
     @Test
-    void acceptsOneStalledAttempt() {
+    void acceptsOneStalledAttempt() throws InterruptedException {
         check(MAX_OUTAGE.multipliedBy(2), attempt -> attempt == 1);
 
         assertThat(problems.all()).isEmpty();
     }
 
-    private void check(Duration timePerFailure, IntPredicate fails) {
+    @Test
+    void reportsProbeThatNeverReturns() throws InterruptedException {
+        Semaphore responses = new Semaphore(0);
+
+        new AvailabilityAudit(
+                        Map.of("timestamps", responses::acquireUninterruptibly),
+                        nanos::get,
+                        problems)
+                .check("kill", Deadline.after(Duration.ZERO));
+        responses.release(Integer.MAX_VALUE);
+
+        assertThat(String.join("\n", problems.markdown()))
+                .contains("NO_FAILOVER: timestamps during kill did not return", "### Thread dump");
+    }
+
+    private void check(Duration timePerFailure, IntPredicate fails) throws InterruptedException {
         AtomicInteger attempts = new AtomicInteger();
         Runnable write =
                 () -> {

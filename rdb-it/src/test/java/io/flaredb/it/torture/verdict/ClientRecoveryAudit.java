@@ -4,7 +4,6 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.it.load.Pacer;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
 import io.flaredb.net.flow.Deadline;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -29,12 +28,8 @@ public final class ClientRecoveryAudit {
                                 .daemon()
                                 .name(client)
                                 .start(() -> repeat(probe, problems))));
-        for (Thread thread : threads) {
-            if (!thread.join(Duration.ofNanos(deadline.remainingNanos()))) {
-                problems.reportStall(Kind.NOT_RECOVERED, thread, "did not recover");
-                thread.interrupt();
-            }
-        }
+        problems.joinOrReport(threads, deadline, Kind.NOT_RECOVERED, "did not recover");
+        threads.forEach(Thread::interrupt);
     }
 
     private static void repeat(Runnable probe, ProblemLog problems) {

@@ -1,6 +1,8 @@
 package io.flaredb.it.torture.verdict;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.net.flow.Deadline;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
@@ -79,6 +81,16 @@ public final class ProblemLog {
         report(kind, stall + "; " + ThreadDiagnostics.describe(thread));
         if (threadDumps.size() < MAX_THREAD_DUMPS) {
             threadDumps.add(stall + ", " + ThreadDiagnostics.dump());
+        }
+    }
+
+    /** Waits for threads, and reports a stall for each that is still alive at the deadline. */
+    public void joinOrReport(List<Thread> threads, Deadline deadline, Kind kind, String text)
+            throws InterruptedException {
+        for (Thread thread : threads) {
+            if (!thread.join(Duration.ofNanos(deadline.remainingNanos()))) {
+                reportStall(kind, thread, text);
+            }
         }
     }
 

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Threads that use watches, TTLs, leases and locks. {@link #stop} stops the writers, and {@link
- * #check} completes the audits. Confined to the main thread of the run.
+ * #check} completes the audits. Not thread-safe.
  */
 public final class CoordinationWorkload {
     /**

@@ -69,10 +69,6 @@ public final class LoadThreads {
             }
         }
         stopped = true;
-        for (Thread thread : threads) {
-            if (!thread.join(Duration.ofNanos(deadline.remainingNanos()))) {
-                problems.reportStall(ProblemLog.Kind.UNEXPECTED_ERROR, thread, "did not stop");
-            }
-        }
+        problems.joinOrReport(threads, deadline, ProblemLog.Kind.UNEXPECTED_ERROR, "did not stop");
     }
 }
