@@ -8,6 +8,8 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
@@ -124,8 +126,12 @@ public final class HistoryRetention implements AutoCloseable {
         histories.remove(history);
     }
 
+    private List<StoredHistory> storedHistories() {
+        return histories.stream().map(ChangeHistory::stored).toList();
+    }
+
     private long sizeBytes() {
-        return histories.stream().mapToLong(history -> history.stored().sizeBytes()).sum();
+        return storedHistories().stream().mapToLong(StoredHistory::sizeBytes).sum();
     }
 
     private void onTick() {
@@ -135,9 +141,9 @@ public final class HistoryRetention implements AutoCloseable {
                 if (diskLog.isDue()) {
                     log.warn("deleting the watch history because the disk is nearly full");
                 }
-                trimEachTo(0, trimmedByDisk);
-            } else if (sizeBytes() > maxBytes) {
-                trimEachTo(fairShare(maxBytes - maxBytes / STEP_DIVISOR), trimmedBySize);
+                trimEachTo(storedHistories(), 0, trimmedByDisk);
+            } else {
+                trimBySize();
             }
         } catch (DataCorruptionException e) {
             onCorruption.accept(e);
@@ -161,13 +167,26 @@ public final class HistoryRetention implements AutoCloseable {
         }
     }
 
-    /** Returns the largest size per history at which all of them fit into {@code totalBytes}. */
-    private long fairShare(long totalBytes) {
-        long[] sizes =
-                histories.stream()
-                        .mapToLong(history -> history.stored().sizeBytes())
-                        .sorted()
-                        .toArray();
+    /**
+     * Ignores the source of a merge, whose changes the target has copied and whose replica is about
+     * to be removed. The list is complete before it is filtered, so that a concurrent merge cannot
+     * leave both the source and the copy in it.
+     */
+    private void trimBySize() {
+        List<StoredHistory> live =
+                storedHistories().stream().filter(stored -> !stored.isObsolete()).toList();
+        long[] sizes = live.stream().mapToLong(StoredHistory::sizeBytes).sorted().toArray();
+        if (Arrays.stream(sizes).sum() > maxBytes) {
+            trimEachTo(live, fairShare(sizes, maxBytes - maxBytes / STEP_DIVISOR), trimmedBySize);
+        }
+    }
+
+    /**
+     * Returns the largest size per history at which all of them fit into {@code totalBytes}.
+     *
+     * @param sizes in ascending order
+     */
+    private static long fairShare(long[] sizes, long totalBytes) {
         long remaining = totalBytes;
         for (int i = 0; i < sizes.length; i++) {
             long share = remaining / (sizes.length - i);
@@ -180,9 +199,8 @@ public final class HistoryRetention implements AutoCloseable {
     }
 
     /** Keeps the caches, so that watchers that keep up are not affected. */
-    private void trimEachTo(long shareBytes, Counter counter) {
-        for (ChangeHistory history : histories) {
-            StoredHistory stored = history.stored();
+    private void trimEachTo(List<StoredHistory> candidates, long shareBytes, Counter counter) {
+        for (StoredHistory stored : candidates) {
             long excess = stored.sizeBytes() - shareBytes;
             while (excess > 0 && !thread.isShutdown()) {
                 long bytes = stored.trim(shareBytes, Long.MIN_VALUE);

@@ -8,6 +8,7 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
@@ -97,6 +98,13 @@ final class StoredHistory {
     long sizeBytes() {
         long startOffset = trimmed.endOffset(); // first, so that the result is not negative
         return committed.offset() - startOffset;
+    }
+
+    /** Returns whether the region was the source of a merge, or its data has been deleted. */
+    boolean isObsolete() {
+        // The phase first: removing the replica changes the generation before it resets the phase.
+        return storage.applyState(region).mergePhase() == MergePhase.MERGED
+                || storage.generation(region) != generation;
     }
 
     /** Returns the writes that append events. Call {@link #onCommitted} after their commit. */

@@ -15,6 +15,8 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.SpaceReclaimer;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.MergePhase;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -22,6 +24,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -87,6 +90,28 @@ class ChangeHistoryTest {
                 history.onApplied(batch.applyState(), changes);
             }
             return HistoryEvent.of(region, changes);
+        }
+
+        Replica withRange(KeyRange range) {
+            try (StorageBatch batch = engine.replicas().newBatch(region)) {
+                batch.advanceBounds(new RegionBounds(1, range));
+                batch.commit();
+            }
+            return this;
+        }
+
+        /** Applies a merge with the right neighbor, whose replica is not removed yet. */
+        void merge(Replica source, KeyRange merged) {
+            try (StorageBatch batch = engine.replicas().newBatch(region)) {
+                batch.advanceTo(engine.appliedIndex(region) + 1);
+                batch.advanceBounds(new RegionBounds(2, merged));
+                batch.setNeighborState(
+                        source.region,
+                        engine.applyState(source.region).withMergePhase(MergePhase.MERGED));
+                history.beforeMerge(batch, source.region);
+                batch.commit();
+                history.onApplied(batch.applyState(), List.of());
+            }
         }
 
         @Nullable List<HistoryEvent> read(KeyRange range, HistoryPosition from) {
@@ -169,6 +194,28 @@ class ChangeHistoryTest {
         assertThat(busy.history.stored().sizeBytes()).isGreaterThan(MAX_BYTES * 3 / 4);
         assertThat(busy.read(KeyRange.ALL, START)).isNull();
         assertThat(quiet.read(KeyRange.ALL, START)).isEqualTo(oldest);
+    }
+
+    @Test
+    void sourceOfAMergeTakesNoShareOfTheSizeLimit() {
+        Replica target = new Replica(1).withRange(new KeyRange(utf8("a"), utf8("m")));
+        Replica source = new Replica(2).withRange(new KeyRange(utf8("m"), utf8("x")));
+        Replica busy = new Replica(3);
+        List<HistoryEvent> events = source.put(5_000, keys("m", 300));
+        target.merge(source, new KeyRange(utf8("a"), utf8("x")));
+
+        busy.put(5_000, keys("x", 800));
+        await().atMost(Duration.ofSeconds(60))
+                .until(() -> busy.history.stored().sizeBytes() < MAX_BYTES * 3 / 4);
+        retention.close();
+
+        assertThat(target.history.stored().sizeBytes() + busy.history.stored().sizeBytes())
+                .isBetween(MAX_BYTES * 3 / 4, MAX_BYTES);
+        assertThat(target.read(KeyRange.startingWith(utf8("m")), START)).isEqualTo(events);
+    }
+
+    private static String[] keys(String prefix, int count) {
+        return IntStream.range(0, count).mapToObj(i -> prefix + i).toArray(String[]::new);
     }
 
     @Test
