@@ -102,7 +102,7 @@ final class StoredHistory {
 
     /** Returns whether the region was the source of a merge, or its data has been deleted. */
     boolean isObsolete() {
-        // The phase first: removing the replica changes the generation before it resets the phase.
+        // Read the phase first: a removal changes the generation before it resets the phase.
         return storage.applyState(region).mergePhase() == MergePhase.MERGED
                 || storage.generation(region) != generation;
     }

@@ -156,7 +156,8 @@ final class KeyRegistration implements Registration, WatchListener {
         // After an outage the lease still exists, and so does the key.
         LeaseRenewer.renewThroughOutages(valid);
         valid.onLost((NonBlockingCallback) () -> loop.execute(() -> onLeaseLost(valid)));
-        if (!started.isDone()) { // not earlier, because the grant's own timeout names the cause
+        // The timer starts only now, because a grant that times out reports a more specific error.
+        if (!started.isDone()) {
             CoordinationLoop.Delay timeout =
                     loop.after(startDeadline.remainingNanos(), this::onStartTimeout);
             started.whenComplete((registration, error) -> timeout.cancel());

@@ -393,8 +393,8 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     }
 
     /**
-     * The timeouts of earlier callers count too. Without a limit, one lost request after a long
-     * outage would block all callers for minutes.
+     * Grows with every timed-out attempt, including those of earlier callers. Without a limit, one
+     * lost request after a long outage would block all callers for minutes.
      */
     @GuardedBy("this")
     private long attemptTimeoutNanos(Caller oldest) {
@@ -441,7 +441,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             timedOutAttempts++;
             backingOff = true;
         }
-        // Runs after this sweep, when the channel has been told to reconnect, even if that throws.
+        // Scheduled first, in case a call below throws. The timer runs it after this sweep.
         timer.after(0, this::resumeAfterBackoff);
         unresponsive.cancel();
         connection.locator().onFailure(unresponsive.address(), null);
@@ -455,7 +455,8 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         String reason;
         synchronized (this) {
             waiting.removeIf(caller -> caller.deadline().isExpired() && expired.add(caller));
-            for (Caller caller : inFlight) { // they stay, because the response counts them
+            // Expired callers remain in flight, because the response includes their timestamps.
+            for (Caller caller : inFlight) {
                 if (caller.deadline().isExpired() && !caller.result().isDone()) {
                     expired.add(caller);
                 }
