@@ -16,34 +16,34 @@
   </licenses>
 
   <modules>
-    <module>tools/testlog</module>
-    <module>rdb-bytes</module>
-    <module>rdb-proto</module>
-    <module>rdb-net</module>
-    <module>rdb-cert</module>
-    <module>tools/testcerts</module>
-    <module>rdb-rpc</module>
-    <module>rdb-storage</module>
-    <module>rdb-kv</module>
-    <module>rdb-jraft</module>
-    <module>rdb-raft</module>
-    <module>rdb-pd</module>
-    <module>rdb-client</module>
-    <module>rdb-client-shaded</module>
-    <module>rdb-server</module>
-    <module>rdb-embedded</module>
-    <module>rdb-console</module>
-    <module>rdb-node</module>
-    <module>rdb-etcd</module>
-    <module>tools/bench</module>
-    <module>rdb-cli</module>
-    <module>tools/fuzz</module>
-    <module>tools/jetcd-client</module>
+    <module>protocol/rdb-bytes</module>
+    <module>protocol/rdb-proto</module>
+    <module>protocol/rdb-net</module>
+    <module>client/rdb-client</module>
+    <module>client/rdb-client-shaded</module>
+    <module>engine/rdb-storage</module>
+    <module>engine/rdb-kv</module>
+    <module>engine/rdb-jraft</module>
+    <module>engine/rdb-raft</module>
+    <module>engine/rdb-rpc</module>
+    <module>server/rdb-server</module>
+    <module>server/rdb-pd</module>
+    <module>server/rdb-etcd</module>
+    <module>server/rdb-console</module>
+    <module>server/rdb-node</module>
+    <module>server/rdb-embedded</module>
+    <module>cli/rdb-cli</module>
+    <module>cli/rdb-cert</module>
+    <module>cli/rdb-bench</module>
     <module>integrations/flaredb-junit</module>
     <module>integrations/flaredb-spring-boot-starter</module>
     <module>examples/java</module>
     <module>examples/spring-boot</module>
-    <module>rdb-it</module>
+    <module>tests/rdb-it</module>
+    <module>tests/rdb-fuzz</module>
+    <module>tests/rdb-jetcd-client</module>
+    <module>tests/rdb-testcerts</module>
+    <module>tests/rdb-testlog</module>
   </modules>
 
   <properties>

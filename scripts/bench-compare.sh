@@ -150,7 +150,7 @@ build() (
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 if [ -n "$build" ]; then
-    build rdb-cli,tools/compare || fail "the build failed, see above"
+    build :rdb-cli,:rdb-compare || fail "the build failed, see above"
     # Report the commit only after a build, because an existing build may be from another commit.
     ! commit=$(git -C "$root" describe --always --dirty 2>/dev/null) || options+=(--commit "$commit")
     if selected rheakv && ! build tools/compare-rheakv; then

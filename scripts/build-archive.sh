@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds target/flaredb-VERSION-linux-ARCH.tar.gz from the jars in rdb-cli/target, for the platform
+# Builds target/flaredb-VERSION-linux-ARCH.tar.gz from the jars in cli/rdb-cli/target, for the platform
 # of this machine. `mvn package -Pdist` calls it.
 #
 #   scripts/build-archive.sh VERSION
@@ -29,7 +29,7 @@ tools=$java_home/bin
 umask 022
 
 name=flaredb-$1-linux-$arch
-built=$PWD/rdb-cli/target
+built=$PWD/cli/rdb-cli/target
 work=$PWD/target/dist
 stage=$work/$name
 rm -rf "$work" target/flaredb-*.tar.gz target/flaredb-*.tar.gz.sha256

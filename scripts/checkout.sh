@@ -55,7 +55,7 @@ run_build() {
     rm -rf "$jar" "${target:?}/lib" "$target/flaredb.aot"
     # Maven inherits the lock, so no second build can start if this script is killed. It must not
     # consume the command's standard input.
-    (maven "$root" -Dmaven.test.skip=true -Dflaredb.checks= -pl rdb-cli -am package) </dev/null >&2 &
+    (maven "$root" -Dmaven.test.skip=true -Dflaredb.checks= -pl :rdb-cli -am package) </dev/null >&2 &
     build=$!
     trap 'interrupted 130' INT
     trap 'interrupted 143' TERM HUP

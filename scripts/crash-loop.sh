@@ -48,7 +48,7 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 2
 # Builds the jar under test without running the other modules' tests.
-maven . -pl rdb-it -am verify \
+maven . -pl :rdb-it -am verify \
     -Dtest=NoUnitTests -Dit.test=CrashLoopIT \
     -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false \
     -Dflaredb.it.javaOptions= -Dflaredb.test.console \

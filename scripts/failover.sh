@@ -59,7 +59,7 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 2
 # Builds the jar under test without running the other modules' tests.
-maven . -pl rdb-it -am verify \
+maven . -pl :rdb-it -am verify \
     -Dtest=NoUnitTests -Dit.test="$tests" -Dflaredb.it.excludedTags=none \
     -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false \
     -Dflaredb.it.javaOptions= -Dflaredb.test.console \

@@ -10,7 +10,7 @@
 #   --jobs J      number of targets that run concurrently (default 1); this shortens the run but
 #                 does not change the time per target
 #   --output DIR  directory for logs, reproducers and the generated corpus, which a later run
-#                 extends (default tools/fuzz/target/fuzz)
+#                 extends (default tests/rdb-fuzz/target/fuzz)
 #   --list        prints the names of the targets; the default is to run all of them
 #
 # If FLAREDB_FUZZ_CLASSPATH is set, the script skips the build and uses that class path.
@@ -54,11 +54,11 @@ done
 cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 3
-module=$PWD/tools/fuzz
+module=$PWD/tests/rdb-fuzz
 output=${output:-$module/target/fuzz}
 classpath=${FLAREDB_FUZZ_CLASSPATH:-}
 if [ -z "$classpath" ]; then
-    (maven . -Pfuzz -pl tools/fuzz -am package dependency:build-classpath \
+    (maven . -Pfuzz -pl :rdb-fuzz -am package dependency:build-classpath \
         -Dmdep.outputFile=target/fuzz.classpath -DskipTests -Dflaredb.checks=) >&2 || exit 3
     classpath=$module/target/test-classes:$(cat "$module/target/fuzz.classpath")
 fi

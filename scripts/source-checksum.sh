@@ -4,6 +4,10 @@
 # deleted files, and would differ in a copy of the checkout.
 cd "$(dirname "$0")/.." || exit
 export LC_ALL=C
+set -- pom.xml
+for module in protocol/* client/* engine/* server/* cli/*; do
+    [ ! -f "$module/pom.xml" ] || set -- "$@" "$module/pom.xml"
+    [ ! -d "$module/src/main" ] || set -- "$@" "$module/src/main"
+done
 # Hidden files and backup files belong to editors.
-find pom.xml rdb-*/pom.xml rdb-*/src/main tools/bench/pom.xml tools/bench/src/main \
-    -type f ! -name '.*' ! -name '*~' -exec cksum {} + | sort | cksum
+find "$@" -type f ! -name '.*' ! -name '*~' -exec cksum {} + | sort | cksum

@@ -96,10 +96,10 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 export FLAREDB_REBUILD=no # an edit during the measurement must not start a build
 find_java || exit 2
 if [ -n "$build" ]; then
-    (maven . -pl tools/bench,rdb-cli -am package -DskipTests)
+    (maven . -pl :rdb-bench,:rdb-cli -am package -DskipTests)
 fi
-[ -f tools/bench/target/classpath ] || fail "tools/bench is not built; run without --no-build"
-classpath=tools/bench/target/classes:$(cat tools/bench/target/classpath)
+[ -f cli/rdb-bench/target/classpath ] || fail "cli/rdb-bench is not built; run without --no-build"
+classpath=cli/rdb-bench/target/classes:$(cat cli/rdb-bench/target/classpath)
 mkdir -p "$out"
 
 dev='' load='' data=''

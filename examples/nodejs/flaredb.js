@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import grpc from "@grpc/grpc-js";
 import protoLoader from "@grpc/proto-loader";
 
-const PROTO_DIR = fileURLToPath(new URL("../../rdb-proto/src/main/protobuf", import.meta.url));
+const PROTO_DIR = fileURLToPath(new URL("../../protocol/rdb-proto/src/main/protobuf", import.meta.url));
 const { kv, pd } = grpc.loadPackageDefinition(
   protoLoader.loadSync(["kvrpc.proto", "pdpb.proto"], { includeDirs: [PROTO_DIR], longs: String, defaults: true }),
 ).flaredb;

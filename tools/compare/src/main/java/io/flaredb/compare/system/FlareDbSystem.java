@@ -35,7 +35,7 @@ final class FlareDbSystem implements ComparedSystem {
 
     @Override
     public Optional<String> skipReason(int nodes) {
-        return Files.isRegularFile(installation.root().resolve("rdb-cli/target/flaredb.jar"))
+        return Files.isRegularFile(installation.root().resolve("cli/rdb-cli/target/flaredb.jar"))
                 ? Optional.empty()
                 : Optional.of("rdb-cli is not built");
     }

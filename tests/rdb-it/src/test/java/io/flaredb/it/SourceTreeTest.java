@@ -1,0 +1,179 @@
+package io.flaredb.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Installation;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Predicate;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Checks repository conventions that the compiler does not. */
+class SourceTreeTest {
+    private static final Path ROOT = Installation.root();
+
+    // The patterns are concatenated so that this file does not match them.
+    private static final Pattern UNFINISHED_MARKER =
+            Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
+    private static final Pattern SLEEP =
+            Pattern.compile("Thread\\s*\\.\\s*sl" + "eep|TimeUnit\\S*\\.sl" + "eep");
+    private static final Pattern PUBLIC_TYPE =
+            Pattern.compile("(?m)^public (?:\\w+ )*(?:class|interface|record|enum|@interface) ");
+
+    @Test
+    void hasNoMarkersOfUnfinishedWork() {
+        assertThat(linesOfSources(UNFINISHED_MARKER.asPredicate())).isEmpty();
+    }
+
+    /** A sleep is slow and still fails on a busy machine. Wait for a condition instead. */
+    @Test
+    void hasNoSleeps() {
+        assertThat(linesOfSources(SLEEP.asPredicate())).isEmpty();
+    }
+
+    @Test
+    void printsNoStackTraceAndDisablesNoTest() {
+        Pattern forbidden = Pattern.compile("printStack" + "Trace\\(\\)|@Dis" + "abled");
+
+        assertThat(linesOfSources(forbidden.asPredicate())).isEmpty();
+    }
+
+    @Test
+    void documentsEveryPublicType() {
+        List<Path> undocumented =
+                javaSources().stream()
+                        .filter(file -> PUBLIC_TYPE.matcher(read(file)).find())
+                        .filter(file -> !hasJavadocBeforeItsType(read(file)))
+                        .toList();
+
+        assertThat(undocumented).isEmpty();
+    }
+
+    private static boolean hasJavadocBeforeItsType(String source) {
+        var type = PUBLIC_TYPE.matcher(source);
+        return type.find() && source.substring(0, type.start()).contains("/**");
+    }
+
+    @Test
+    void everyPackageHasPackageInfo() {
+        List<Path> undescribed =
+                javaSources().stream()
+                        .map(Path::getParent)
+                        .filter(directory -> directory.toString().contains("/java/"))
+                        .distinct()
+                        .filter(directory -> !isDescribed(directory))
+                        .toList();
+
+        assertThat(undescribed).isEmpty();
+    }
+
+    /** A test package may rely on the package-info of the main package with the same name. */
+    private static boolean isDescribed(Path directory) {
+        Path main = Path.of(directory.toString().replace("/src/test/java/", "/src/main/java/"));
+        return Stream.of(directory, main)
+                .map(each -> each.resolve("package-info.java"))
+                .anyMatch(file -> Files.exists(file) && read(file).contains("@NullMarked"));
+    }
+
+    @Test
+    void tracksNoGeneratedFiles() {
+        List<String> generated =
+                trackedFiles().stream()
+                        .filter(file ->
+                                file.contains("/target/")
+                                        || file.matches(".*\\.(class|jar|so|o|log|iml|sst)")
+                                        || file.matches(".*(Grpc|OuterClass)\\.java"))
+                        .toList();
+
+        assertThat(generated).isEmpty();
+    }
+
+    @Test
+    void hasLicenseChangelogAndExecutableScripts() {
+        assertThat(read(ROOT.resolve("LICENSE"))).contains("Apache License", "Version 2.0");
+        for (String file : List.of("CHANGELOG.md", "flake.nix", ".ci/run")) {
+            assertThat(ROOT.resolve(file)).isNotEmptyFile();
+        }
+        for (String script :
+                List.of(
+                        "bin/flaredb",
+                        "scripts/source-checksum.sh",
+                        "scripts/build-archive.sh",
+                        "scripts/verify-deploy-files.sh",
+                        "scripts/verify-deploy-guide.sh",
+                        "scripts/verify-core.sh",
+                        "scripts/crash-loop.sh",
+                        "scripts/failover.sh",
+                        "scripts/torture.sh",
+                        "scripts/fuzz.sh",
+                        "scripts/bench-micro.sh",
+                        "scripts/bench-compare.sh",
+                        "scripts/ycsb.sh")) {
+            assertThat(ROOT.resolve(script)).isExecutable();
+        }
+    }
+
+    /** Returns the files in Git, or an empty list if this is a source archive. */
+    static List<String> trackedFiles() {
+        if (!Files.exists(ROOT.resolve(".git"))) {
+            return List.of();
+        }
+        // In a container, another user may own the checkout.
+        ProcessResult git =
+                FlareProcess.start(List.of("git", "-c", "safe.directory=*", "ls-files"), Map.of())
+                        .awaitExit();
+        assertThat(git.exitCode()).as(git.stderr()).isZero();
+        return git.stdout().lines().toList();
+    }
+
+    private static List<String> linesOfSources(Predicate<String> filter) {
+        return javaSources().stream()
+                .flatMap(file ->
+                        lines(file).stream()
+                                .filter(filter)
+                                .map(line -> ROOT.relativize(file) + ": " + line.strip()))
+                .toList();
+    }
+
+    private static List<Path> javaSources() {
+        try (Stream<Path> modules = Files.walk(ROOT, 2)) {
+            List<Path> sources =
+                    modules.map(each -> each.resolve("src"))
+                            .filter(Files::isDirectory)
+                            .flatMap(SourceTreeTest::javaFiles)
+                            .toList();
+            assertThat(sources).isNotEmpty();
+            return sources;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static Stream<Path> javaFiles(Path directory) {
+        try (Stream<Path> tree = Files.walk(directory)) {
+            return tree.filter(file -> file.toString().endsWith(".java")).toList().stream();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    static String read(Path file) {
+        try {
+            return Files.readString(file);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static List<String> lines(Path file) {
+        return read(file).lines().toList();
+    }
+}
