@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.message.KvRequestValidator;
-import io.flaredb.server.snapshot.SnapshotCoordinator;
-import io.flaredb.server.snapshot.SnapshotParticipant;
+import io.flaredb.server.readsnapshot.SnapshotCoordinator;
+import io.flaredb.server.readsnapshot.SnapshotParticipant;
 import java.util.List;
 
 /**

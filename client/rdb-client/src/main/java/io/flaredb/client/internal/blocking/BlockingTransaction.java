@@ -7,7 +7,7 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.internal.commit.TransactionRunner;
+import io.flaredb.client.internal.transaction.TransactionRunner;
 import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.client.transaction.Committed;
 import io.flaredb.client.transaction.Transaction;

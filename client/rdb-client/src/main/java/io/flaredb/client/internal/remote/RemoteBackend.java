@@ -26,7 +26,7 @@ import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.transport.ClientThreads;
-import io.flaredb.client.internal.transport.RouteSelector;
+import io.flaredb.client.internal.transport.RelaySelector;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.net.HostAndPort;
@@ -142,8 +142,8 @@ public final class RemoteBackend implements Backend {
         this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
         this.timestamps = new TimestampStream(placement, timer);
-        RouteSelector.install(
-                new RouteSelector.Pools(
+        RelaySelector.install(
+                new RelaySelector.Pools(
                         probeChannels,
                         pdChannels,
                         List.of(coordinationChannels, pdChannels, channels, watchChannels),

@@ -88,7 +88,7 @@ public final class ChannelPool implements AutoCloseable {
     private final Set<Connection> draining = ConcurrentHashMap.newKeySet();
     private final ClientIdentity identity;
     private final Duration idleTimeout;
-    private volatile @Nullable RouteSelector routes; // null if all connections are direct
+    private volatile @Nullable RelaySelector routes; // null if all connections are direct
     private volatile boolean closed;
 
     private record Connection(
@@ -238,7 +238,7 @@ public final class ChannelPool implements AutoCloseable {
     }
 
     private Connection open(HostAndPort address) {
-        RouteSelector selector = routes;
+        RelaySelector selector = routes;
         HostAndPort relay = selector == null ? null : selector.relayOf(address);
         Connection connection = open(address, nextLoop(), relay, null);
         if (selector != null) {
@@ -329,7 +329,7 @@ public final class ChannelPool implements AutoCloseable {
                 .keepAliveWithoutCalls(true);
     }
 
-    void routeWith(RouteSelector selector) {
+    void routeWith(RelaySelector selector) {
         routes = selector;
     }
 
@@ -343,7 +343,7 @@ public final class ChannelPool implements AutoCloseable {
         if (closed) {
             connection.channel().shutdownNow();
         }
-        return RouteSelector.checkRoute(connection.channel(), address)
+        return RelaySelector.checkRoute(connection.channel(), address)
                 .whenComplete((response, error) -> {
                     connection.channel().shutdownNow();
                     draining.remove(connection);
@@ -403,14 +403,14 @@ public final class ChannelPool implements AutoCloseable {
      * @return a future that reports, within five seconds, whether the server is now relayed
      */
     public CompletableFuture<Boolean> searchRoute(HostAndPort address) {
-        RouteSelector selector = routes;
+        RelaySelector selector = routes;
         return selector == null
                 ? CompletableFuture.completedFuture(false)
                 : selector.search(address);
     }
 
     private void suspectRoute(HostAndPort address) {
-        RouteSelector selector = routes;
+        RelaySelector selector = routes;
         if (selector != null) {
             selector.suspect(address);
         }
@@ -421,7 +421,7 @@ public final class ChannelPool implements AutoCloseable {
      * handshake becomes retryable while a relay may still lead to the right server.
      */
     public CallFailedException explain(HostAndPort address, CallFailedException failed) {
-        RouteSelector selector = routes;
+        RelaySelector selector = routes;
         if (selector != null && failed.isHandshakeFailure()) {
             selector.search(address);
             if (selector.isUndecided(address)) {

@@ -88,7 +88,7 @@ public final class ClientThreads implements AutoCloseable {
     }
 
     /**
-     * Returns the permits that limit the searches of every {@link RouteSelector} on these threads.
+     * Returns the permits that limit the searches of every {@link RelaySelector} on these threads.
      */
     public Semaphore searchPermits() {
         return group.searchPermits;

@@ -7,21 +7,21 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Reports to the {@link RouteSelector} when a channel is slow to connect, cannot connect, or has
+ * Reports to the {@link RelaySelector} when a channel is slow to connect, cannot connect, or has
  * connected to the wrong server. It delays no call, and ends with its channel. Thread-safe.
  */
 final class RouteMonitor {
     /** The interval doubles while the problem lasts. */
     private static final long FIRST_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(150);
 
-    private final RouteSelector routes;
+    private final RelaySelector routes;
     private final HostAndPort address;
     private final ManagedChannel channel;
     private final boolean isDirect;
     private final AtomicInteger stateChanges = new AtomicInteger();
 
     RouteMonitor(
-            RouteSelector routes, HostAndPort address, ManagedChannel channel, boolean isDirect) {
+            RelaySelector routes, HostAndPort address, ManagedChannel channel, boolean isDirect) {
         this.routes = routes;
         this.address = address;
         this.channel = channel;
@@ -63,7 +63,7 @@ final class RouteMonitor {
     }
 
     private void checkServer(int change, long intervalNanos) {
-        RouteSelector.checkRoute(channel, address)
+        RelaySelector.checkRoute(channel, address)
                 .whenComplete((response, error) -> {
                     if (error == null) {
                         routes.addRelay(address, response);

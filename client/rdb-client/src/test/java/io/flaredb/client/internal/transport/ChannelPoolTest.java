@@ -81,8 +81,8 @@ class ChannelPoolTest {
                         .start();
         try (Timer timer = new Timer("test");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
-            RouteSelector.install(
-                    new RouteSelector.Pools(
+            RelaySelector.install(
+                    new RelaySelector.Pools(
                             channels, channels, List.of(channels), new Semaphore(1)),
                     List.of(new HostAndPort("127.0.0.1", relay.getPort())),
                     /* endpointsOnly= */ true,
@@ -115,9 +115,9 @@ class ChannelPoolTest {
         try (Timer timer = new Timer("test");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
             timer.after(0, resume::join); // no search can end
-            RouteSelector routes =
-                    RouteSelector.install(
-                            new RouteSelector.Pools(
+            RelaySelector routes =
+                    RelaySelector.install(
+                            new RelaySelector.Pools(
                                     channels, channels, List.of(channels), new Semaphore(1)),
                             List.of(PRESENT),
                             /* endpointsOnly= */ false,

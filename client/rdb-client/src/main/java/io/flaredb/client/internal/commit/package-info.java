@@ -1,5 +1,0 @@
-/** Runs the bodies of transactions, records their reads and writes, and commits them. */
-@NullMarked
-package io.flaredb.client.internal.commit;
-
-import org.jspecify.annotations.NullMarked;

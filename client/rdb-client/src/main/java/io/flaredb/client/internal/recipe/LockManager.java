@@ -1,0 +1,111 @@
+package io.flaredb.client.internal.recipe;
+
+import io.flaredb.client.AsyncCasKv;
+import io.flaredb.client.internal.concurrent.CallbackPool;
+import io.flaredb.client.internal.operation.AsyncLeaseClient;
+import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.net.flow.Timer;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The state that all locks and elections of one client share. Except for {@link #close}, its
+ * methods are confined to the {@link CoordinationLoop}.
+ */
+final class LockManager {
+    private static final long CLOSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final int LOSS_THREADS = 32;
+    private static final int COMPLETION_THREADS = 8;
+
+    /** A request for a lock, or a lock that is held. */
+    interface Contender extends LockQueue.Subscriber {
+        void onClientClosed();
+    }
+
+    final AsyncCasKv cas;
+    final CoordinationLoop loop;
+    final LeasePool leases;
+
+    final LockConfirmer confirmer;
+
+    /** Separate from the pool for leases, so that their callbacks cannot delay those of locks. */
+    final CallbackPool lossCallbacks;
+
+    /** Completes the application's futures, never on the calling thread. */
+    final Executor executor;
+
+    private final CallbackPool completions;
+
+    private final AsyncWatches watches;
+    private final Timer timer;
+    private final Map<LockKeys, LockQueue> queues = new HashMap<>();
+    private final Set<Contender> contenders = new HashSet<>();
+    private boolean closed;
+
+    LockManager(
+            AsyncCasKv cas,
+            AsyncLeaseClient leases,
+            AsyncWatches watches,
+            Timer timer,
+            Executor executor) {
+        this.cas = cas;
+        this.loop = new CoordinationLoop(timer);
+        this.leases = new LeasePool(leases, loop);
+        this.watches = watches;
+        this.timer = timer;
+        this.confirmer = new LockConfirmer(timer);
+        this.lossCallbacks =
+                new CallbackPool("flaredb-lock-lost", LOSS_THREADS, Duration.ZERO, timer);
+        this.completions =
+                new CallbackPool("flaredb-lock-result", COMPLETION_THREADS, Duration.ZERO, timer);
+        this.executor = completions.relayTo(executor);
+    }
+
+    /** Registers a contender. Returns false if the client is closed. */
+    boolean add(Contender contender) {
+        return !closed && contenders.add(contender);
+    }
+
+    void remove(Contender contender) {
+        contenders.remove(contender);
+    }
+
+    /** Returns the view of a lock if the client is watching the lock. */
+    @Nullable LockQueue queue(LockKeys keys) {
+        return queues.get(keys);
+    }
+
+    /** Returns the view of a lock, to which the caller must add a contender. */
+    LockQueue openQueue(LockKeys keys) {
+        return queues.computeIfAbsent(
+                keys, absent -> new LockQueue(keys, cas, watches, loop, () -> queues.remove(keys)));
+    }
+
+    /**
+     * Fails all requests and marks all held locks as lost. Waits up to a second for the revocation
+     * of the leases that hold no lock, so that this client's waiters do not delay other clients.
+     */
+    void close() {
+        CompletableFuture<Void> revoked = new CompletableFuture<>();
+        loop.execute(() -> {
+            closed = true;
+            List.copyOf(contenders).forEach(Contender::onClientClosed);
+            List.copyOf(queues.values()).forEach(LockQueue::close);
+            leases.drain().whenComplete((done, error) -> revoked.complete(null));
+        });
+        Runnable cancelTimeout = timer.after(CLOSE_NANOS, () -> revoked.complete(null));
+        revoked.join();
+        cancelTimeout.run();
+        confirmer.close();
+        lossCallbacks.close();
+        completions.close();
+    }
+}

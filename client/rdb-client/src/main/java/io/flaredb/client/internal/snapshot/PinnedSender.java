@@ -1,0 +1,56 @@
+package io.flaredb.client.internal.snapshot;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.snapshot.SnapshotLostException;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Names a snapshot in every read that it sends, until the snapshot is closed. */
+public record PinnedSender(KvSender sender, long timestamp, BooleanSupplier closed)
+        implements KvSender {
+    @Override
+    public KvSender forBlockingCallers() {
+        return new PinnedSender(sender.forBlockingCallers(), timestamp, closed);
+    }
+
+    @Override
+    public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        return sender.locate(key, deadline);
+    }
+
+    @Override
+    public <Q, R, T> CompletableFuture<T> read(
+            KvMethod<Q, R> method,
+            Bytes key,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, T> result,
+            Deadline deadline) {
+        return closed.getAsBoolean()
+                ? CompletableFuture.failedFuture(new SnapshotLostException(timestamp))
+                : sender.read(
+                        method, key, region -> request.apply(pinned(region)), result, deadline);
+    }
+
+    @Override
+    public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline) {
+        return CompletableFuture.failedFuture(
+                new InvalidRequestException("a snapshot is read-only"));
+    }
+
+    private RegionRef pinned(RegionRef region) {
+        return new RegionRef.Plain(
+                region.regionId(),
+                region.range(),
+                region.context().toBuilder().setSnapshotTimestamp(timestamp).build());
+    }
+}

@@ -1,0 +1,150 @@
+package io.flaredb.client.internal.transaction;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.ScanOptions;
+import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.operation.ArgumentValidator;
+import io.flaredb.client.internal.operation.AsyncCasClient;
+import io.flaredb.client.transaction.AsyncTransaction;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Supplier;
+
+/**
+ * Implements one run of a transaction with plain linearizable reads, which it merges with the run's
+ * own writes. Thread-safe.
+ *
+ * @param executor completes the reads
+ */
+record OptimisticTransaction(
+        ReadWriteSet state, AsyncCasClient cas, Deadline deadline, Executor executor)
+        implements AsyncTransaction {
+    @Override
+    public void put(Bytes key, Bytes value, Expiry expiry) {
+        ArgumentValidator.checkKey(key);
+        ArgumentValidator.checkValue(value);
+        ArgumentValidator.checkExpiry(expiry);
+        state.addWrite(key, value, expiry);
+    }
+
+    @Override
+    public void delete(Bytes key) {
+        ArgumentValidator.checkKey(key);
+        state.addWrite(key, null, Expiry.none()); // a later put creates a permanent key
+    }
+
+    @Override
+    public CompletableFuture<Optional<VersionedValue>> get(Bytes key) {
+        return start(() -> {
+            ArgumentValidator.checkKey(key);
+            var known = state.known(List.of(key));
+            return known.containsKey(key)
+                    ? CompletableFuture.completedFuture(known.get(key))
+                    : cas.read(key, deadline).thenApply(value -> state.addRead(key, value));
+        });
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
+        return start(() -> {
+            List<Bytes> wanted = List.copyOf(keys);
+            var known = state.known(wanted);
+            return cas.readAll(
+                            wanted.stream().filter(key -> !known.containsKey(key)).toList(),
+                            deadline)
+                    .thenApply(stored -> {
+                        Map<Bytes, VersionedValue> found = new LinkedHashMap<>();
+                        for (Bytes key : wanted) {
+                            var visible =
+                                    known.containsKey(key)
+                                            ? known.get(key)
+                                            : state.addRead(
+                                                    key, Optional.ofNullable(stored.get(key)));
+                            visible.ifPresent(value -> found.put(key, value));
+                        }
+                        return Collections.unmodifiableMap(found);
+                    });
+        });
+    }
+
+    @Override
+    public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
+        return start(() -> {
+            var written = state.writtenIn(range);
+            if (range.isEmpty() || options.limit() == 0) {
+                return CompletableFuture.completedFuture(List.of());
+            }
+            // One entry beyond the maximum reveals an oversized scan.
+            long limit =
+                    Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
+                            + written.values().stream().filter(Optional::isEmpty).count();
+            return cas.scanAll(range, options.withLimit(limit), deadline)
+                    .thenApply(stored -> {
+                        List<VersionedEntry> visible = merge(stored, written, options);
+                        KeyRange covered = coveredPart(range, visible, options);
+                        state.addScan(
+                                covered,
+                                stored.stream()
+                                        .filter(entry -> covered.contains(entry.key()))
+                                        .toList());
+                        return visible;
+                    });
+        });
+    }
+
+    private static List<VersionedEntry> merge(
+            List<VersionedEntry> stored,
+            Map<Bytes, Optional<VersionedValue>> written,
+            ScanOptions options) {
+        List<VersionedEntry> merged = new ArrayList<>(stored);
+        merged.removeIf(entry -> written.containsKey(entry.key()));
+        written.forEach((key, own) ->
+                own.ifPresent(put ->
+                        merged.add(
+                                new VersionedEntry(
+                                        key,
+                                        put.version(),
+                                        options.keysOnly() ? Bytes.EMPTY : put.value(),
+                                        put.ttl(),
+                                        put.lease()))));
+        Comparator<VersionedEntry> byKey = Comparator.comparing(VersionedEntry::key);
+        return merged.stream()
+                .sorted(options.reverse() ? byKey.reversed() : byKey)
+                .limit(options.limit())
+                .toList();
+    }
+
+    /** Returns the part of a range on which the result of a scan depends. */
+    private static KeyRange coveredPart(
+            KeyRange range, List<VersionedEntry> result, ScanOptions options) {
+        if (result.size() < options.limit()) {
+            return range;
+        }
+        Bytes last = result.get(result.size() - 1).key();
+        return options.reverse()
+                ? new KeyRange(last, range.endExclusive())
+                : new KeyRange(range.startInclusive(), last.next());
+    }
+
+    private <T> CompletableFuture<T> start(Supplier<CompletableFuture<T>> read) {
+        // Also ends a body that inconsistent reads have sent into a loop.
+        if (deadline.isExpired()) {
+            return CompletableFuture.failedFuture(TransactionRunner.timedOut(deadline));
+        }
+        return Futures.completeOn(executor, Futures.started(read));
+    }
+}

@@ -1,0 +1,211 @@
+package io.flaredb.client.internal.transaction;
+
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.operation.AsyncCasClient;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.ExpiryMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.transaction.AsyncTransaction;
+import io.flaredb.client.transaction.Committed;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CommitRequest;
+import io.flaredb.proto.kv.CommitResponse;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Runs the body of a transaction and commits it, again after each conflict. Thread-safe. */
+public final class TransactionRunner {
+    private final Backend backend;
+    private final AsyncCasClient cas;
+    private final OperationRunner runner;
+    private final RetryLoop retry;
+    private final ConflictQueue conflicts;
+    private final Executor readExecutor;
+
+    /**
+     * Creates a runner.
+     *
+     * @param readExecutor completes the reads of a body
+     */
+    public TransactionRunner(
+            Backend backend,
+            AsyncCasClient cas,
+            OperationRunner runner,
+            RetryLoop retry,
+            ConflictQueue conflicts,
+            Executor readExecutor) {
+        this.backend = backend;
+        this.cas = cas;
+        this.runner = runner;
+        this.retry = retry;
+        this.conflicts = conflicts;
+        this.readExecutor = readExecutor;
+    }
+
+    /** Starts a transaction. Each run of its body starts on {@code executor}. */
+    public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(
+            Function<AsyncTransaction, ? extends CompletionStage<T>> body, Executor executor) {
+        ConflictQueue.Ticket ticket = conflicts.newTicket();
+        return runner.start(
+                "transaction",
+                deadline -> {
+                    Supplier<CompletableFuture<Committed<T>>> run =
+                            () ->
+                                    ticket.awaitRun(deadline)
+                                            .thenCompose(unused ->
+                                                    runOnce(body, executor, ticket, deadline));
+                    return retry.run(deadline, run)
+                            .whenComplete((result, error) -> ticket.release());
+                });
+    }
+
+    private <T extends @Nullable Object> CompletableFuture<Committed<T>> runOnce(
+            Function<AsyncTransaction, ? extends CompletionStage<T>> body,
+            Executor executor,
+            ConflictQueue.Ticket ticket,
+            Deadline deadline) {
+        ReadWriteSet state = new ReadWriteSet();
+        AsyncTransaction tx = new OptimisticTransaction(state, cas, deadline, readExecutor);
+        try {
+            return CompletableFuture.supplyAsync(() -> body.apply(tx), executor)
+                    .<T>thenCompose(stage -> withDeadline(stage, deadline))
+                    .handle((value, error) ->
+                            error == null
+                                    ? commit(state, value, ticket, deadline)
+                                    : this.<Committed<T>>failIfConsistent(
+                                            state, Futures.unwrap(error), deadline))
+                    .thenCompose(result -> result);
+        } catch (RejectedExecutionException e) {
+            throw new UnavailableException(
+                    "the transaction was abandoned: the client's executor rejected its body", e);
+        }
+    }
+
+    /** Abandons an asynchronous body at the deadline, without changing the caller's stage. */
+    private static <T extends @Nullable Object> CompletableFuture<T> withDeadline(
+            CompletionStage<T> body, Deadline deadline) {
+        CompletableFuture<T> result = body.toCompletableFuture().copy();
+        if (!result.isDone()) {
+            // A separate future, because the body can fail with a TimeoutException of its own.
+            result.handle((value, error) -> true)
+                    .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                    .exceptionally(timeout -> result.completeExceptionally(timedOut(deadline)));
+        }
+        return result;
+    }
+
+    private <T extends @Nullable Object> CompletableFuture<Committed<T>> commit(
+            ReadWriteSet state, T value, ConflictQueue.Ticket ticket, Deadline deadline) {
+        CommitRequest request = state.close(/* withWrites= */ true);
+        if (request.getOperationsCount() + request.getRangesCount() == 0) {
+            return backend.timestamps(1, deadline)
+                    .thenApply(range -> new Committed<>(value, range.first()));
+        }
+        if (!ticket.mayCommit(request)) {
+            throw conflict();
+        }
+        return send(request, deadline)
+                .thenCompose(response ->
+                        KvMessageMapper.toOutcome(response) instanceof WriteOutcome.Commit commit
+                                ? CompletableFuture.completedFuture(
+                                        new Committed<>(value, commit.timestamp()))
+                                : failIfConsistent(state, ExpiryMapper.cannotAttach(), deadline));
+    }
+
+    /**
+     * Reports the failure of a run, or a conflict if the run may have seen a state that never
+     * existed.
+     */
+    private <R> CompletableFuture<R> failIfConsistent(
+            ReadWriteSet state, Throwable failure, Deadline deadline) {
+        CommitRequest reads = state.close(/* withWrites= */ false);
+        if (failure instanceof UnavailableException
+                || (reads.getOperationsCount() <= 1 && reads.getRangesCount() == 0)) {
+            return CompletableFuture.failedFuture(failure);
+        }
+        return send(reads, deadline)
+                .handle((response, error) -> {
+                    if (error == null) {
+                        throw new CompletionException(failure);
+                    }
+                    Throwable cause = Futures.unwrap(error);
+                    if (cause instanceof FlareDbException unverified) {
+                        cause =
+                                unverified
+                                        .withCallerStack(); // a copy, because requests can share a
+                        // failure
+                        cause.addSuppressed(failure);
+                    }
+                    throw new CompletionException(cause);
+                });
+    }
+
+    /** Sends a commit. A conflict fails with {@link RetryableException}. */
+    private CompletableFuture<CommitResponse> send(CommitRequest request, Deadline deadline) {
+        if (deadline.isExpired()) {
+            return CompletableFuture.failedFuture(timedOut(deadline));
+        }
+        var write =
+                new KvWrite<CommitRequest, CommitResponse, CommitResponse>(
+                        KvMethod.COMMIT,
+                        List.of(KvMessageMapper.anchorOf(request)),
+                        (region, id) ->
+                                request.toBuilder()
+                                        .setContext(region.context())
+                                        .setRequestId(id)
+                                        .build(),
+                        response -> response,
+                        KvMessageMapper::toOutcome);
+        return backend.kv()
+                .write(write, deadline)
+                .handle((response, error) -> {
+                    if (error != null) {
+                        throw new CompletionException(failureOf(request, Futures.unwrap(error)));
+                    }
+                    if (response.hasConflict()) {
+                        throw conflict();
+                    }
+                    return response;
+                });
+    }
+
+    /** A request without writes has no effect, whatever its outcome. */
+    private static Throwable failureOf(CommitRequest request, Throwable cause) {
+        return cause instanceof OutcomeUnknownException
+                        && request.getOperationsList().stream()
+                                .allMatch(operation -> operation.hasCheck())
+                ? new UnavailableException(
+                        "cannot validate the transaction's reads: "
+                                + Objects.requireNonNullElse(cause.getCause(), cause).getMessage(),
+                        cause.getCause())
+                : cause;
+    }
+
+    private static RetryableException conflict() {
+        return new RetryableException("the transaction kept conflicting with other writes");
+    }
+
+    static UnavailableException timedOut(Deadline deadline) {
+        return new UnavailableException(
+                "the transaction's body did not finish within the client's timeout"
+                        + deadline.timeoutSuffix());
+    }
+}

@@ -1,0 +1,72 @@
+package io.flaredb.server.readsnapshot;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.server.apply.SnapshotPins;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.KvView;
+import io.flaredb.storage.engine.PinnedView;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.function.LongSupplier;
+
+/** Selects the data that a read sees: the live data, or the snapshot that its context names. */
+public record ReadSource(StorageEngine engine) {
+    private static final Set<KvMethod<?, ?>> SNAPSHOT_READS =
+            Set.of(
+                    KvMethod.RAW_GET,
+                    KvMethod.RAW_BATCH_GET,
+                    KvMethod.RAW_SCAN,
+                    KvMethod.RAW_COUNT,
+                    KvMethod.CAS_GET,
+                    KvMethod.CAS_BATCH_GET,
+                    KvMethod.CAS_SCAN,
+                    KvMethod.CAS_COUNT,
+                    KvMethod.EXPORT_EXTENSIONS);
+
+    /** Builds the response to a read. */
+    @FunctionalInterface
+    public interface Query<R> {
+        /** Reads {@code data}. Remaining TTLs are relative to {@code timeMillis}. */
+        R run(KvView data, KeyRange regionRange, LongSupplier timeMillis);
+    }
+
+    /** Throws {@link IllegalArgumentException} if a request names a snapshot but cannot use one. */
+    public static <Q> void validate(KvMethod<Q, ?> method, Q request) {
+        if (method.context(request).getSnapshotTimestamp() != 0
+                && (!SNAPSHOT_READS.contains(method)
+                        || (request instanceof CasGetRequest get && get.hasReservation()))) {
+            throw new IllegalArgumentException(
+                    method
+                            + " has a snapshot_timestamp; only gets without a reservation, batch gets, scans and counts allow one");
+        }
+    }
+
+    /** Returns a function that runs a query on a replica, or throws SnapshotNotFound. */
+    public <R> Function<RegionPeer, R> bind(RegionContext target, Query<R> query) {
+        long timestamp = target.getSnapshotTimestamp();
+        return timestamp == 0
+                ? region -> query.run(engine, region.range(), region.clock()::nowMillis)
+                : region -> readPin(region, timestamp, query);
+    }
+
+    private static <R> R readPin(RegionPeer region, long timestamp, Query<R> query) {
+        KeyRange range = region.range();
+        SnapshotPins.Pin pin = region.pins().find(timestamp);
+        if (pin == null || !pin.view().covers(range)) {
+            throw RegionErrors.snapshotNotFound(region, timestamp);
+        }
+        try {
+            return query.run(pin.view(), range, () -> 0);
+        } catch (PinnedView.ReleasedException _) {
+            if (!pin.equals(region.pins().find(timestamp))) {
+                return readPin(region, timestamp, query); // a merge may have replaced it
+            }
+            throw RegionErrors.snapshotNotFound(region, timestamp);
+        }
+    }
+}

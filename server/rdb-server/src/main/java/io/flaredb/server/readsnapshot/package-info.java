@@ -1,0 +1,5 @@
+/** Opens, renews and reads consistent snapshots of all regions. These are not Raft snapshots. */
+@NullMarked
+package io.flaredb.server.readsnapshot;
+
+import org.jspecify.annotations.NullMarked;

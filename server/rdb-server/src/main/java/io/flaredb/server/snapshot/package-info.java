@@ -1,5 +1,0 @@
-/** Opens, renews and reads consistent snapshots of all regions. These are not Raft snapshots. */
-@NullMarked
-package io.flaredb.server.snapshot;
-
-import org.jspecify.annotations.NullMarked;
