@@ -114,7 +114,6 @@ server --data-dir d --initial-replicas 8 | '--initial-replicas': '8' is not an i
 server --data-dir d --initial-regions b,a | '--initial-regions': 'b,a' has "a" after "b"; split keys must be unique and in ascending order
 server --data-dir d --initial-regions a,a | split keys must be unique and in ascending order
 server --data-dir d --initial-regions a, | '--initial-regions': 'a,': key is empty; it must be between 1 and 4096 bytes
-pd --data-dir d --busy-poll yes        | '--busy-poll': 'yes' is not one of on, off
 server --data-dir d --read-mode fast       | '--read-mode': 'fast' is not one of read-index, lease
 server --data-dir d --election-timeout 99ms | '99ms' is not a duration between 100ms and 60s (units: ms, s, m, h; for example 5s)
 server --data-dir d --election-timeout 2m   | '2m' is not a duration between 100ms and 60s (units: ms, s, m, h; for example 5s)

@@ -1,9 +1,9 @@
 package io.flaredb.rpc;
 
 import com.google.common.collect.ImmutableList;
-import io.flaredb.rpc.poll.BusyPollSelectStrategy;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.netty.shaded.io.netty.util.concurrent.EventExecutor;
 import java.util.List;
@@ -21,9 +21,7 @@ public final class EventLoops implements AutoCloseable {
 
     private final EventLoopGroup group =
             new MultiThreadIoEventLoopGroup(
-                    LOOPS,
-                    new DefaultThreadFactory("rpc", true),
-                    BusyPollSelectStrategy.handlers());
+                    LOOPS, new DefaultThreadFactory("rpc", true), NioIoHandler.newFactory());
 
     EventLoopGroup group() {
         return group;

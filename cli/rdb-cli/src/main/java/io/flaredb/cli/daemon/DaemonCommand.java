@@ -18,7 +18,6 @@ import io.flaredb.node.tls.CertificateMonitor;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
-import io.flaredb.rpc.poll.BusyPoll;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -47,18 +46,6 @@ import picocli.CommandLine.Spec;
                         + " code is 0.")
 public abstract class DaemonCommand implements Callable<Integer> {
     private static final Logger LOG = LoggerFactory.getLogger(DaemonCommand.class);
-
-    /** The values of {@code --busy-poll}; see {@link BusyPoll}. */
-    enum Polling {
-        ON,
-        OFF
-    }
-
-    static final class PollingConverter extends Converters.Choice<Polling> {
-        PollingConverter() {
-            super(Polling.values());
-        }
-    }
 
     static final class MaxConnections extends Converters.Count {
         MaxConnections() {
@@ -93,19 +80,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
                             + " from stores do not count. Default: derived from the file descriptor"
                             + " limit (ulimit -n).")
     private @Nullable Integer maxConnections;
-
-    @Option(
-            names = "--busy-poll",
-            paramLabel = "MODE",
-            order = 99,
-            defaultValue = "off",
-            converter = PollingConverter.class,
-            completionCandidates = PollingConverter.class,
-            description =
-                    "Whether threads poll for new work for up to 1 ms before they sleep: on or off."
-                            + " Polling lowers the median latency, but uses up to three CPU cores and raises the tail"
-                            + " latency if they are not idle. Default: off.")
-    private Polling polling;
 
     @Mixin protected LogOptions logOptions;
 
@@ -153,9 +127,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
     private ExitCode run(CliEnvironment environment, Daemon daemon) {
         if (child) {
             ParentProcessMonitor.start(environment.in());
-        }
-        if (polling == Polling.ON) {
-            BusyPoll.allow();
         }
         try {
             return serve(environment, daemon);
@@ -235,7 +206,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
     /** Returns these options as arguments for a child process. */
     protected final List<String> arguments() {
         List<String> arguments = new ArrayList<>(logOptions.arguments());
-        arguments.add("--busy-poll=" + Converters.Choice.name(polling));
         if (maxConnections != null) {
             arguments.add("--max-connections=" + maxConnections);
         }

@@ -1,6 +1,5 @@
 package io.flaredb.raft.scheduler;
 
-import io.flaredb.rpc.poll.BusyPoll;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
@@ -224,7 +223,6 @@ public final class RaftScheduler {
         private final List<Queue<Runnable>> queuesByPriority =
                 List.of(followUps, next, deferred, batchCallbacks, READY);
 
-        private final BusyPoll poll = new BusyPoll();
         private int nestedLogs; // the depth of nested log queue calls
         private volatile boolean woken = true;
 
@@ -324,8 +322,6 @@ public final class RaftScheduler {
             if (!READY.isEmpty()) {
                 wake(); // A task may have arrived before this worker was visible as idle.
             }
-            // Only the worker that will be woken next busy-polls.
-            poll.poll(() -> woken || IDLE.peekFirst() != this);
             long sinceNanos = System.nanoTime();
             while (!woken) {
                 long remainingNanos = IDLE_NANOS - (System.nanoTime() - sinceNanos);

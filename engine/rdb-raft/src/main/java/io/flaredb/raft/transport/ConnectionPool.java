@@ -7,12 +7,12 @@ import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.BoundedResponseInterceptor;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.rpc.poll.BusyPollSelectStrategy;
 import io.flaredb.shaded.jraft.error.RemotingException;
 import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.List;
@@ -53,7 +53,7 @@ public final class ConnectionPool implements AutoCloseable {
             new MultiThreadIoEventLoopGroup(
                     EVENT_LOOP_THREADS,
                     new DefaultThreadFactory("raft-client-io", true),
-                    BusyPollSelectStrategy.handlers());
+                    NioIoHandler.newFactory());
     private final StoreAddresses addresses;
     private final HostRole role;
     private final Executor callbacks;

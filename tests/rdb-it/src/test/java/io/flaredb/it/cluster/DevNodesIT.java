@@ -92,12 +92,12 @@ class DevNodesIT {
     @Test
     @Tag("full")
     void childrenInheritOptionsAndExitWhenParentIsKilled() {
-        try (FlareProcess dev = dev("127.0.0.1:0", "--busy-poll=on")) {
+        try (FlareProcess dev = dev("127.0.0.1:0", "--max-connections=321")) {
             dev.awaitReady();
             List<ProcessHandle> processes = processes(rows(dev));
             assertThat(processes)
                     .extracting(process -> process.info().commandLine().orElseThrow())
-                    .allMatch(line -> line.contains(" --busy-poll=on "));
+                    .allMatch(line -> line.contains(" --max-connections=321 "));
 
             dev.kill();
 
