@@ -339,36 +339,6 @@
           </exclusions>
         </dependency>
       </dependencies>
-      <build>
-        <plugins>
-          <plugin>
-            <groupId>org.apache.maven.plugins</groupId>
-            <artifactId>maven-failsafe-plugin</artifactId>
-            <executions>
-              <execution>
-                <!-- Repeats the crash, power loss, disk and rollback tests on the other log engine. -->
-                <id>segment-log</id>
-                <goals>
-                  <goal>integration-test</goal>
-                  <goal>verify</goal>
-                </goals>
-                <configuration>
-                  <includes>
-                    <include>**/durability/*IT.java</include>
-                    <include>**/CrashPointIT.java</include>
-                    <include>**/FullClusterCrashIT.java</include>
-                  </includes>
-                  <reportsDirectory>${project.build.directory}/failsafe-reports/segments</reportsDirectory>
-                  <summaryFile>${project.build.directory}/failsafe-reports/segments/failsafe-summary.xml</summaryFile>
-                  <systemPropertyVariables>
-                    <flaredb.it.raftLogEngine>segments</flaredb.it.raftLogEngine>
-                  </systemPropertyVariables>
-                </configuration>
-              </execution>
-            </executions>
-          </plugin>
-        </plugins>
-      </build>
     </profile>
   </profiles>
 </project>

@@ -106,7 +106,6 @@ server --data-dir d --block-cache-size 5    | '--block-cache-size': '5' is not a
 server --data-dir d --row-cache-size 5   | '--row-cache-size': '5' is not 0 or a size between 1MiB and
 dev --row-cache-size 2000GiB             | '--row-cache-size': '2000GiB' is not 0 or a size between
 server --data-dir d --write-buffer-size 63KiB  | '--write-buffer-size': '63KiB' is not a size between 64KiB and 4GiB
-server --data-dir d --raft-log-engine files    | '--raft-log-engine': 'files' is not one of rocksdb, segments
 dev --write-buffer-size 9999999999GiB       | '--write-buffer-size': '9999999999GiB' is not a size between
 dev --block-cache-size 2000GiB              | '--block-cache-size': '2000GiB' is not a size between
 server --data-dir d --initial-replicas 0 | '--initial-replicas': '0' is not an integer between 1 and 7

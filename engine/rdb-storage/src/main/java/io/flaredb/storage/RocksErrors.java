@@ -36,7 +36,7 @@ public final class RocksErrors {
         return asDiskWrite(e).toStorageException(directory);
     }
 
-    /** Converts a failed write or fsync into the exception that all Raft log engines throw. */
+    /** Converts a failed write or fsync into a {@link DiskWriteException}. */
     public static DiskWriteException asDiskWrite(RocksDBException e) {
         return isCorruption(e)
                 ? new DiskWriteException(DiskWriteException.Kind.CORRUPTION, reason(e), e)

@@ -2,10 +2,9 @@ package io.flaredb.storage;
 
 import com.sun.management.OperatingSystemMXBean;
 import java.lang.management.ManagementFactory;
-import org.jspecify.annotations.Nullable;
 
 /**
- * The memory sizes and the Raft log engine of a storage engine.
+ * The memory sizes of a storage engine.
  *
  * @param blockCacheBytes the size of the block cache, which holds the uncompressed blocks, indexes
  *     and filters of all column families; between 1 MiB and 1 TiB
@@ -13,15 +12,8 @@ import org.jspecify.annotations.Nullable;
  *     engine opens; between 1 MiB and 1 TiB, or 0 to disable it
  * @param writeBufferBytes the size of one memtable of each column family; between 64 KiB and 4 GiB.
  *     The engine lowers it to 1/64 of the disk.
- * @param raftLogEngine the Raft log engine of a new data directory, which must match that of an
- *     existing one; null selects the recorded engine, or {@link RaftLogEngine#ROCKSDB} for a new
- *     directory
  */
-public record StorageOptions(
-        long blockCacheBytes,
-        long rowCacheBytes,
-        long writeBufferBytes,
-        @Nullable RaftLogEngine raftLogEngine) {
+public record StorageOptions(long blockCacheBytes, long rowCacheBytes, long writeBufferBytes) {
     private static final long KIB = 1024;
     private static final long MIB = 1024 * KIB;
     private static final long GIB = 1024 * MIB;
@@ -42,21 +34,11 @@ public record StorageOptions(
         check("storage.write-buffer-bytes", writeBufferBytes, 64 * KIB, 4 * GIB);
     }
 
-    /** Creates options that do not request a specific Raft log engine. */
-    public StorageOptions(long blockCacheBytes, long recordCacheBytes, long writeBufferBytes) {
-        this(blockCacheBytes, recordCacheBytes, writeBufferBytes, null);
-    }
-
-    /** Returns a copy with a different {@link #raftLogEngine}. */
-    public StorageOptions withRaftLogEngine(@Nullable RaftLogEngine engine) {
-        return new StorageOptions(blockCacheBytes, rowCacheBytes, writeBufferBytes, engine);
-    }
-
     /** Returns a copy whose memtables are at most 1/64 of a disk of the given capacity. */
     public StorageOptions fittedToDisk(long diskBytes) {
         long limit = Math.max(MIB, diskBytes / MEMTABLES_PER_DISK);
         return new StorageOptions(
-                blockCacheBytes, rowCacheBytes, Math.min(writeBufferBytes, limit), raftLogEngine);
+                blockCacheBytes, rowCacheBytes, Math.min(writeBufferBytes, limit));
     }
 
     /** Returns a 128 MiB block cache, a 64 MiB row cache and 32 MiB memtables. */

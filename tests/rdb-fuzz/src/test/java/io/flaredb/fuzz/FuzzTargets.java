@@ -25,8 +25,7 @@ import io.flaredb.pd.driver.PdMetadataTarget;
 import io.flaredb.raft.snapshot.RaftStateTarget;
 import io.flaredb.raft.snapshot.SnapshotStreamTarget;
 import io.flaredb.server.history.WatchHistoryTarget;
-import io.flaredb.storage.raftlog.rocksdb.RocksLogTarget;
-import io.flaredb.storage.raftlog.segment.SegmentLogTarget;
+import io.flaredb.storage.raftlog.RocksLogTarget;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -61,7 +60,6 @@ final class FuzzTargets {
         TARGETS.put("watch-history", directory -> new WatchHistoryTarget());
         TARGETS.put("pd-metadata", PdMetadataTarget::new);
         TARGETS.put("pd-log-entry", directory -> new PdLogEntryTarget());
-        TARGETS.put("segment-log", SegmentLogTarget::new);
         TARGETS.put("rocksdb-log", RocksLogTarget::new);
         TARGETS.put("wal", WalTarget::new);
     }

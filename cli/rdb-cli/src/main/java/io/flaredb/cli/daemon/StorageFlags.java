@@ -1,14 +1,12 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.StorageOptions;
-import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options for a store's storage engine: cache and memtable sizes, and the Raft log engine. */
+/** The options for a store's storage engine: cache and memtable sizes. */
 public final class StorageFlags {
     private static final String SMALL_MACHINES = " less on machines with under 2 GiB of memory.";
 
@@ -41,34 +39,14 @@ public final class StorageFlags {
                             + SMALL_MACHINES)
     private @Nullable Long writeBufferBytes;
 
-    @Option(
-            names = "--raft-log-engine",
-            paramLabel = "ENGINE",
-            converter = RaftLogEngines.class,
-            completionCandidates = RaftLogEngines.class,
-            description =
-                    "Storage for the Raft log: rocksdb or segments. It is fixed when the data"
-                            + " directory is created. Default: the directory's engine, or rocksdb for a"
-                            + " new directory.")
-    private @Nullable RaftLogEngine raftLogEngine;
-
     /** Returns these options as arguments for a child process. */
     public List<String> arguments() {
         StorageOptions options = storage();
         long rowCache = options.rowCacheBytes();
-        List<String> arguments =
-                new ArrayList<>(
-                        List.of(
-                                "--block-cache-size=" + (options.blockCacheBytes() >> 10) + "KiB",
-                                "--row-cache-size="
-                                        + (rowCache == 0 ? "0" : (rowCache >> 10) + "KiB"),
-                                "--write-buffer-size="
-                                        + (options.writeBufferBytes() >> 10)
-                                        + "KiB"));
-        if (raftLogEngine != null) {
-            arguments.add("--raft-log-engine=" + raftLogEngine);
-        }
-        return arguments;
+        return List.of(
+                "--block-cache-size=" + (options.blockCacheBytes() >> 10) + "KiB",
+                "--row-cache-size=" + (rowCache == 0 ? "0" : (rowCache >> 10) + "KiB"),
+                "--write-buffer-size=" + (options.writeBufferBytes() >> 10) + "KiB");
     }
 
     public StorageOptions storage() {
@@ -76,13 +54,6 @@ public final class StorageFlags {
         return new StorageOptions(
                 blockCacheBytes == null ? defaults.blockCacheBytes() : blockCacheBytes,
                 rowCacheBytes == null ? defaults.rowCacheBytes() : rowCacheBytes,
-                writeBufferBytes == null ? defaults.writeBufferBytes() : writeBufferBytes,
-                raftLogEngine);
-    }
-
-    static final class RaftLogEngines extends Converters.Choice<RaftLogEngine> {
-        RaftLogEngines() {
-            super(RaftLogEngine.values());
-        }
+                writeBufferBytes == null ? defaults.writeBufferBytes() : writeBufferBytes);
     }
 }

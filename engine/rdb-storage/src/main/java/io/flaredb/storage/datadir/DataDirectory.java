@@ -253,7 +253,7 @@ public final class DataDirectory implements AutoCloseable {
 
     /** Makes the creation and deletion of this directory's entries durable. */
     public void sync() {
-        try (UninterruptibleFile entries = UninterruptibleFile.openReadOnly(path)) {
+        try (UninterruptibleFile entries = UninterruptibleFile.openDirectory(path)) {
             entries.sync();
         } catch (IOException e) {
             throw unusable(path, e);

@@ -29,7 +29,7 @@ public final class DiskSpaceMonitor {
     /** The reserve is at most the disk capacity divided by this number. */
     private static final int RESERVE_DIVISOR = 4;
 
-    /** Small memtables do not make log entries or log segments smaller. */
+    /** Small memtables do not make log entries smaller. */
     private static final long MIN_RESERVE_BYTES = 64L << 20;
 
     /** The floor is the reserve divided by this number. */

@@ -36,18 +36,14 @@ public final class UninterruptibleFile implements AutoCloseable {
         this.spare = FileChannel.open(path, mode);
     }
 
-    /** Opens a file for reading and writing, and creates it if it does not exist. */
+    /** Opens a file for writing, and creates it if it does not exist. */
     public static UninterruptibleFile open(Path path) throws IOException {
         return new UninterruptibleFile(
-                path,
-                Set.of(
-                        StandardOpenOption.CREATE,
-                        StandardOpenOption.READ,
-                        StandardOpenOption.WRITE));
+                path, Set.of(StandardOpenOption.CREATE, StandardOpenOption.WRITE));
     }
 
-    /** Opens a file for reading, or a directory in order to sync its entries. */
-    public static UninterruptibleFile openReadOnly(Path path) throws IOException {
+    /** Opens a directory in order to sync its entries. */
+    public static UninterruptibleFile openDirectory(Path path) throws IOException {
         return new UninterruptibleFile(path, Set.of(StandardOpenOption.READ));
     }
 
@@ -58,18 +54,6 @@ public final class UninterruptibleFile implements AutoCloseable {
             from.position(start);
             while (from.hasRemaining()) {
                 file.write(from, offset + from.position() - start);
-            }
-        });
-    }
-
-    /** Reads from the given offset until {@code into} is full or the file ends. */
-    public void read(ByteBuffer into, long offset) throws IOException {
-        int start = into.position();
-        run(file -> {
-            into.position(start);
-            int read = 0;
-            while (into.hasRemaining() && read >= 0) {
-                read = file.read(into, offset + into.position() - start);
             }
         });
     }

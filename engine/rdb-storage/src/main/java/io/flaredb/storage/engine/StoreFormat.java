@@ -21,7 +21,7 @@ import org.rocksdb.WriteBatch;
  */
 final class StoreFormat {
     /** Lower numbers belong to unreleased builds. */
-    static final int VERSION = 13;
+    static final int VERSION = 14;
 
     private StoreFormat() {}
 

@@ -22,7 +22,7 @@ import java.nio.ByteBuffer;
  * 3 descriptor         opaque; never region 0
  * 4 applied index      [u64 BE]; absent: 0
  * 5 version floor      [u64 BE]; absent: 0
- * 7 Raft log engine    [u8]; region 0 only; absent: the directory has no Raft log
+ * 7 Raft log created   empty; region 0 only; absent: the directory has no Raft log
  * 8 tombstone          empty: this store has destroyed a replica of the region
  * 9 snapshot           opaque: the metadata of the snapshot at the last log compaction
  * 10 installing        empty: a snapshot install is in progress; [u8 1]: the replica is being
@@ -52,8 +52,8 @@ public record StateKey(RegionId region, Kind kind) {
 
     public static final StateKey FORMAT = new StateKey(RegionId.STORE, Kind.FORMAT);
     public static final StateKey IDENTITY = new StateKey(RegionId.STORE, Kind.IDENTITY);
-    public static final StateKey RAFT_LOG_ENGINE =
-            new StateKey(RegionId.STORE, Kind.RAFT_LOG_ENGINE);
+    public static final StateKey RAFT_LOG_CREATED =
+            new StateKey(RegionId.STORE, Kind.RAFT_LOG_CREATED);
 
     public enum Kind {
         FORMAT(1),
@@ -61,7 +61,7 @@ public record StateKey(RegionId region, Kind kind) {
         DESCRIPTOR(3),
         APPLIED_INDEX(4),
         VERSION_FLOOR(5),
-        RAFT_LOG_ENGINE(7),
+        RAFT_LOG_CREATED(7),
         TOMBSTONE(8),
         SNAPSHOT(9),
         INSTALLING(10),

@@ -1,9 +1,7 @@
 package io.flaredb.storage.meta;
 
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.RaftLogEngine;
 import java.nio.ByteBuffer;
-import java.util.Arrays;
 import java.util.UUID;
 
 /**
@@ -48,23 +46,6 @@ public final class StateValue {
         ByteBuffer in = ByteBuffer.wrap(stored);
         return new StoreIdentity(
                 roleOf(in.get()), new UUID(in.getLong(), in.getLong()), in.getLong(), in.getLong());
-    }
-
-    public static byte[] ofRaftLogEngine(RaftLogEngine engine) {
-        return switch (engine) {
-            case ROCKSDB -> new byte[] {1};
-            case SEGMENTS -> new byte[] {2};
-        };
-    }
-
-    public static RaftLogEngine toRaftLogEngine(byte[] stored) {
-        for (RaftLogEngine engine : RaftLogEngine.values()) {
-            if (Arrays.equals(ofRaftLogEngine(engine), stored)) {
-                return engine;
-            }
-        }
-        throw new DataCorruptionException(
-                "the stored Raft log engine is unknown: " + Arrays.toString(stored), null);
     }
 
     private static byte roleCode(ProcessRole role) {

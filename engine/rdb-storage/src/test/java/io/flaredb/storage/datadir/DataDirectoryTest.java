@@ -123,14 +123,14 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {10, 11, 12, 14})
+    @ValueSource(ints = {13, 15})
     void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
         var files = DataDirectory.list(dir, "*");
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 13");
+                "has format " + version + ", but this version of FlareDB supports only format 14");
         assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
     }
 

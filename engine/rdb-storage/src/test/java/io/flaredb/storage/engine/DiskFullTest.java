@@ -12,7 +12,6 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.NotWritableException;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.SmallDisk;
 import io.flaredb.storage.StorageException;
@@ -35,7 +34,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.rocksdb.RocksDBException;
 
@@ -138,10 +136,8 @@ final class DiskFullTest {
         }
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void keepsAcknowledgedLogEntriesWhenDiskFills(RaftLogEngine logEngine) throws Exception {
-        StorageEngine.open(dataDir, OPTIONS.withRaftLogEngine(logEngine)).close();
+    @Test
+    void keepsAcknowledgedLogEntriesWhenDiskFills() throws Exception {
         List<RaftLog.Entry> entry = List.of(new RaftLog.Entry(randomBytes(20_000), false));
         try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
             RaftLog log = engine.replicas().log(REGION);

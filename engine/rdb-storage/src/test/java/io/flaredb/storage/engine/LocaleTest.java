@@ -2,7 +2,6 @@ package io.flaredb.storage.engine;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.raftlog.RaftLog;
@@ -10,10 +9,9 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Isolated;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
 
 @Isolated("changes the JVM's default locale")
 class LocaleTest {
@@ -27,25 +25,23 @@ class LocaleTest {
         Locale.setDefault(before);
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void opensStoreCreatedInLocaleWithNonAsciiDigits(RaftLogEngine logEngine) {
+    @Test
+    void opensStoreCreatedInLocaleWithNonAsciiDigits() {
         Locale.setDefault(Locale.of("fa", "IR"));
         assertThat("%d".formatted(1)).isNotEqualTo("1");
-        try (StorageEngine engine = open(logEngine)) {
+        try (StorageEngine engine = open()) {
             engine.replicas()
                     .log(REGION)
                     .append(1, List.of(new RaftLog.Entry(new byte[] {7}, false)));
         }
 
         Locale.setDefault(Locale.ROOT);
-        try (StorageEngine engine = open(logEngine)) {
+        try (StorageEngine engine = open()) {
             assertThat(engine.replicas().log(REGION).read(1)).containsExactly(7);
         }
     }
 
-    private StorageEngine open(RaftLogEngine logEngine) {
-        return StorageEngine.open(
-                dir.resolve("store"), StorageOptions.defaults().withRaftLogEngine(logEngine));
+    private StorageEngine open() {
+        return StorageEngine.open(dir.resolve("store"), StorageOptions.defaults());
     }
 }

@@ -7,9 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.DirectoryCopy;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RawStore;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -22,8 +20,6 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
@@ -53,62 +49,35 @@ class RaftLogOpenerTest {
                         "extensions");
         assertThat(columnFamilies(dir.resolve("raft")))
                 .containsExactlyInAnyOrder("default", "raft_log", "raft_state");
-        assertThat(dir.resolve("raft-log")).doesNotExist();
     }
 
-    /** Leaves a directory that has no log and records no engine. */
+    /** Leaves a directory that has no log and no record of one. */
     private static void removeLog(Path data) {
         DirectoryCopy.delete(data.resolve("raft"));
         RawStore.delete(
-                data, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.RAFT_LOG_ENGINE.encode()));
+                data, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.RAFT_LOG_CREATED.encode()));
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void usesRecordedEngineWhenNoneIsRequested(RaftLogEngine created) {
-        append(dir, OPTIONS.withRaftLogEngine(created));
+    @Test
+    void rejectsDirectoryWhoseLogIsMissingOrEmpty() throws Exception {
+        append(dir);
 
-        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-            assertThat(engine.replicas().log(REGION).lastIndex()).isEqualTo(1);
-        }
-        assertThat(DataDirectory.list(dir, "raft*")).containsExactly(logDirectory(dir, created));
-    }
-
-    @ParameterizedTest
-    @EnumSource
-    void rejectsEngineOtherThanTheRecordedOne(RaftLogEngine created) {
-        append(dir, OPTIONS.withRaftLogEngine(created));
-        RaftLogEngine requested = otherThan(created);
-
-        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS.withRaftLogEngine(requested)))
-                .isInstanceOf(DataDirectoryUnusableException.class)
-                .hasMessageContaining(
-                        "uses the Raft log engine %s, but %s was requested", created, requested);
-        append(dir, OPTIONS);
-    }
-
-    @ParameterizedTest
-    @EnumSource
-    void rejectsDirectoryWhoseLogIsMissingOrEmpty(RaftLogEngine created) throws Exception {
-        append(dir, OPTIONS.withRaftLogEngine(created));
-
-        DirectoryCopy.delete(logDirectory(dir, created));
+        DirectoryCopy.delete(logDirectory(dir));
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                 .isInstanceOf(DataCorruptionException.class);
 
-        Files.createDirectory(logDirectory(dir, created));
+        Files.createDirectory(logDirectory(dir));
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                 .isInstanceOf(DataCorruptionException.class);
     }
 
     /** The placement driver rejects a store that reports a lower position than before. */
-    @ParameterizedTest
-    @EnumSource
-    void reportsLowerPositionAfterOnlyTheLogIsRolledBack(RaftLogEngine created) {
-        append(dir, OPTIONS.withRaftLogEngine(created));
-        DirectoryCopy.make(logDirectory(dir, created), other);
-        long reported = append(dir, OPTIONS);
-        DirectoryCopy.make(other, logDirectory(dir, created));
+    @Test
+    void reportsLowerPositionAfterOnlyTheLogIsRolledBack() {
+        append(dir);
+        DirectoryCopy.make(logDirectory(dir), other);
+        long reported = append(dir);
+        DirectoryCopy.make(other, logDirectory(dir));
 
         for (int restart = 0; restart < 3; restart++) { // restarts must not advance the position
             try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
@@ -117,27 +86,19 @@ class RaftLogOpenerTest {
         }
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void replacesUnusedLogLeftByInterruptedCreation(RaftLogEngine interrupted) {
-        StorageEngine.open(other, OPTIONS.withRaftLogEngine(interrupted)).close();
-        for (RaftLogEngine requested : RaftLogEngine.values()) {
-            Path data = dir.resolve(requested.toString());
-            StorageEngine.open(data, OPTIONS).close();
-            removeLog(data);
-            DirectoryCopy.make(logDirectory(other, interrupted), logDirectory(data, interrupted));
+    @Test
+    void replacesUnusedLogLeftByInterruptedCreation() {
+        StorageEngine.open(other, OPTIONS).close();
+        StorageEngine.open(dir, OPTIONS).close();
+        removeLog(dir);
+        DirectoryCopy.make(logDirectory(other), logDirectory(dir));
 
-            append(data, OPTIONS.withRaftLogEngine(requested));
-
-            assertThat(DataDirectory.list(data, "raft*"))
-                    .containsExactly(logDirectory(data, requested));
-        }
+        assertThat(append(dir)).isPositive();
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void preservesLogWhenTheDataInstanceIsLost(RaftLogEngine created) throws Exception {
-        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS.withRaftLogEngine(created))) {
+    @Test
+    void preservesLogWhenTheDataInstanceIsLost() throws Exception {
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             append(engine);
             DirectoryCopy.make(dir, other);
         }
@@ -153,8 +114,8 @@ class RaftLogOpenerTest {
     }
 
     /** Appends one entry and returns the durable position. */
-    private static long append(Path data, StorageOptions options) {
-        try (StorageEngine engine = StorageEngine.open(data, options)) {
+    private static long append(Path data) {
+        try (StorageEngine engine = StorageEngine.open(data, OPTIONS)) {
             append(engine);
             return engine.replicas().durableLogPosition();
         }
@@ -165,12 +126,8 @@ class RaftLogOpenerTest {
         log.append(log.lastIndex() + 1, List.of(new RaftLog.Entry(new byte[] {1}, false)));
     }
 
-    private static Path logDirectory(Path data, RaftLogEngine engine) {
-        return data.resolve(engine == RaftLogEngine.ROCKSDB ? "raft" : "raft-log");
-    }
-
-    private static RaftLogEngine otherThan(RaftLogEngine engine) {
-        return engine == RaftLogEngine.ROCKSDB ? RaftLogEngine.SEGMENTS : RaftLogEngine.ROCKSDB;
+    private static Path logDirectory(Path data) {
+        return data.resolve("raft");
     }
 
     private static List<String> columnFamilies(Path instance) throws RocksDBException {

@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.EngineFixture;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.raftlog.HardState;
@@ -18,8 +17,6 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
 
 class ReplicaStorageTest extends EngineFixture {
     private void applyInMemory(long index, String key, String value) {
@@ -94,14 +91,12 @@ class ReplicaStorageTest extends EngineFixture {
         assertThat(engine.appliedIndex(REGION)).isZero();
     }
 
-    @ParameterizedTest
-    @EnumSource
+    @Test
     @Tag("full")
-    void sigkillLosesNoLogEntryAndDataMatchesAppliedIndex(RaftLogEngine logEngine)
-            throws Exception {
+    void sigkillLosesNoLogEntryAndDataMatchesAppliedIndex() throws Exception {
         engine.close();
         DirectoryCopy.delete(dir);
-        StorageEngine.open(dir, SMALL.withRaftLogEngine(logEngine)).close();
+        StorageEngine.open(dir, SMALL).close();
         long last = 0;
         for (int round = 1; round <= 4; round++) {
             last = killedAfter(round, last + 150L * round);

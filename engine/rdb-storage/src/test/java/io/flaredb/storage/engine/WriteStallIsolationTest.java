@@ -3,7 +3,6 @@ package io.flaredb.storage.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.raftlog.HardState;
@@ -15,10 +14,9 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Isolated;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
 import org.rocksdb.Env;
 import org.rocksdb.Priority;
 
@@ -33,10 +31,9 @@ class WriteStallIsolationTest {
 
     @TempDir Path dir;
 
-    @ParameterizedTest
-    @EnumSource
-    void appendsAndVotesProceedDuringDataWriteStall(RaftLogEngine logEngine) {
-        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS.withRaftLogEngine(logEngine));
+    @Test
+    void appendsAndVotesProceedDuringDataWriteStall() {
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS);
                 ExecutorService threads = Executors.newCachedThreadPool()) {
             RaftLog log = engine.replicas().log(REGION);
             Env env = Env.getDefault();

@@ -6,45 +6,31 @@ import java.util.ArrayList;
 import java.util.List;
 
 /** An in-memory reference model of a {@link RegionLog}. */
-public final class ModelLog {
+final class ModelLog {
     private long first = 1;
     private long firstRetained = 1;
     private List<RaftLog.Entry> retained = List.of();
     private List<RaftLog.Entry> live = List.of();
     private HardState hardState = HardState.NONE;
 
-    public ModelLog copy() {
-        ModelLog copy = new ModelLog();
-        copy.first = first;
-        copy.firstRetained = firstRetained;
-        copy.retained = retained;
-        copy.live = live;
-        copy.hardState = hardState;
-        return copy;
-    }
-
-    public long first() {
+    long first() {
         return first;
     }
 
-    public long last() {
+    long last() {
         return first + live.size() - 1;
     }
 
-    public HardState hardState() {
-        return hardState;
-    }
-
-    public void save(HardState next) {
+    void save(HardState next) {
         hardState = next;
     }
 
-    public void append(List<RaftLog.Entry> entries) {
+    void append(List<RaftLog.Entry> entries) {
         live = new ArrayList<>(live);
         live.addAll(entries);
     }
 
-    public void truncatePrefix(long firstKept) {
+    void truncatePrefix(long firstKept) {
         int dropped = (int) Math.min(firstKept - first, live.size());
         firstRetained = first;
         retained = live.subList(0, dropped);
@@ -52,11 +38,11 @@ public final class ModelLog {
         first = firstKept;
     }
 
-    public void truncateSuffix(long lastKept) {
+    void truncateSuffix(long lastKept) {
         live = live.subList(0, (int) (lastKept + 1 - first));
     }
 
-    public void reset(long next) {
+    void reset(long next) {
         first = next;
         firstRetained = next;
         retained = List.of();
@@ -64,7 +50,7 @@ public final class ModelLog {
     }
 
     /** Asserts that the log has exactly this model's entries and hard state. */
-    public void assertMatches(RegionLog log) {
+    void assertMatches(RegionLog log) {
         assertThat(log.firstIndex()).isEqualTo(first);
         assertThat(log.lastIndex()).isEqualTo(last());
         assertThat(log.hardState()).isEqualTo(hardState);

@@ -4,29 +4,24 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.DiskWriteException;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
-import io.flaredb.storage.raftlog.rocksdb.RocksLogStore;
-import io.flaredb.storage.raftlog.segment.SegmentedLog;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Compares each Raft log engine with {@link ModelLog} under random operations, restarts and
- * simulated kills. The system property {@code flaredb.seed} replays a run.
+ * Compares the Raft log with {@link ModelLog} under random operations, restarts and simulated
+ * kills. The system property {@code flaredb.seed} replays a run.
  */
 class RaftLogStoreModelTest {
     /** The smallest memtables, so that the run includes flushes and compactions. */
     private static final StorageOptions OPTIONS = new StorageOptions(1 << 20, 0, 64 << 10);
 
-    private static final int SEGMENT_BYTES = 64 << 10;
     private static final int REGIONS = 4;
     private static final int ROUNDS = 12;
     private static final int STEPS_PER_ROUND = 150;
@@ -36,17 +31,16 @@ class RaftLogStoreModelTest {
     private final long seed = Long.getLong("flaredb.seed", System.nanoTime());
     private final Random random = new Random(seed);
 
-    @ParameterizedTest
-    @EnumSource
-    void matchesModelAndNeverLowersDurablePosition(RaftLogEngine engine) {
+    @Test
+    void matchesModelAndNeverLowersDurablePosition() {
         try {
-            run(engine);
+            run();
         } catch (Exception | AssertionError e) {
             throw new AssertionError("seed " + seed, e);
         }
     }
 
-    private void run(RaftLogEngine engine) throws DiskWriteException {
+    private void run() throws DiskWriteException {
         List<ModelLog> models = new ArrayList<>();
         for (int i = 0; i < REGIONS; i++) {
             models.add(new ModelLog());
@@ -55,7 +49,7 @@ class RaftLogStoreModelTest {
         long position = 0;
         for (int round = 0; round < ROUNDS; round++) {
             try (DataDirectory directory = DataDirectory.lock(path);
-                    RaftLogStore store = open(engine, directory, round == 0)) {
+                    RaftLogStore store = open(directory, round == 0)) {
                 assertThat(store.durablePosition()).isGreaterThanOrEqualTo(position);
                 List<RegionLog> logs = new ArrayList<>();
                 for (int i = 0; i < REGIONS; i++) {
@@ -79,22 +73,11 @@ class RaftLogStoreModelTest {
         }
     }
 
-    private static RaftLogStore open(
-            RaftLogEngine engine, DataDirectory directory, boolean create) {
-        return switch (engine) {
-            case ROCKSDB -> {
-                if (create) {
-                    RocksLogStore.create(directory, OPTIONS);
-                }
-                yield RocksLogStore.open(directory, OPTIONS);
-            }
-            case SEGMENTS -> {
-                if (create) {
-                    SegmentedLog.create(directory.path(), SEGMENT_BYTES);
-                }
-                yield SegmentedLog.open(directory.path(), SEGMENT_BYTES);
-            }
-        };
+    private static RaftLogStore open(DataDirectory directory, boolean create) {
+        if (create) {
+            RaftLogStore.create(directory, OPTIONS);
+        }
+        return RaftLogStore.open(directory, OPTIONS);
     }
 
     private void applyRandomOperation(RegionLog log, ModelLog model) throws DiskWriteException {

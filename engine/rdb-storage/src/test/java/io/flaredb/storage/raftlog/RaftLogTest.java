@@ -5,33 +5,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.storage.EngineFixture;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageOptions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedClass;
-import org.junit.jupiter.params.provider.EnumSource;
 
-/** Tests the contract of {@link RaftLog} on every engine. */
-@ParameterizedClass
-@EnumSource(RaftLogEngine.class)
+/** Tests the contract of {@link RaftLog}. */
 class RaftLogTest extends EngineFixture {
-    private final RaftLogEngine logEngine;
-
-    RaftLogTest(RaftLogEngine logEngine) {
-        this.logEngine = logEngine;
-    }
-
-    @Override
-    protected StorageOptions options() {
-        return SMALL.withRaftLogEngine(logEngine);
-    }
-
     private static RaftLog.Entry entry(String text) {
         return new RaftLog.Entry(text.getBytes(UTF_8), false);
     }

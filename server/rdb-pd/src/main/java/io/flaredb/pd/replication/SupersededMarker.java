@@ -19,7 +19,7 @@ final class SupersededMarker {
     static DataDirectoryUnusableException write(Path dataDir) {
         DataDirectoryUnusableException error = error(dataDir);
         try (UninterruptibleFile marker = UninterruptibleFile.open(dataDir.resolve(NAME));
-                UninterruptibleFile entries = UninterruptibleFile.openReadOnly(dataDir)) {
+                UninterruptibleFile entries = UninterruptibleFile.openDirectory(dataDir)) {
             marker.sync();
             entries.sync();
         } catch (IOException e) {

@@ -69,7 +69,7 @@ record ChecksummedFile(Path dataDir, String name, Runnable checkDirectory) {
                 file.sync();
             }
             Files.move(temporary, dataDir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
-            try (UninterruptibleFile entries = UninterruptibleFile.openReadOnly(dataDir)) {
+            try (UninterruptibleFile entries = UninterruptibleFile.openDirectory(dataDir)) {
                 entries.sync();
             }
         } catch (IOException e) {

@@ -16,7 +16,6 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.command.SnapshotHandle;
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
@@ -119,9 +118,7 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                 || !Objects.requireNonNull(machine).bounds().range().equals(KeyRange.ALL)) {
             close();
             FuzzHarness.deleteTree(directory);
-            engine =
-                    StorageEngine.open(
-                            directory, STORAGE.withRaftLogEngine(RaftLogEngine.SEGMENTS));
+            engine = StorageEngine.open(directory, STORAGE);
             machine =
                     new KvStateMachine(
                             engine.replicas(),

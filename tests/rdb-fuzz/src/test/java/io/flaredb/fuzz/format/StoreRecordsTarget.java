@@ -11,7 +11,6 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
@@ -43,7 +42,6 @@ public final class StoreRecordsTarget implements FuzzTarget {
                 StateValue.ofU32(8),
                 StateValue.ofU64(1),
                 StateValue.ofIdentity(new StoreIdentity(ProcessRole.STORE, new UUID(1, 2), 3, 4)),
-                StateValue.ofRaftLogEngine(RaftLogEngine.SEGMENTS),
                 CasRecord.encode(new CasValue(1, KEY)),
                 CasRecord.encode(new CasValue(1, KEY, new KeyExpiry.Deadline(2))),
                 CasRecord.encode(
@@ -69,7 +67,6 @@ public final class StoreRecordsTarget implements FuzzTarget {
         roundTrip(input, stored -> StateValue.toU32(StateKey.FORMAT, stored), StateValue::ofU32);
         roundTrip(input, stored -> StateValue.toU64(StateKey.FORMAT, stored), StateValue::ofU64);
         roundTrip(input, StateValue::toIdentity, StateValue::ofIdentity);
-        roundTrip(input, StateValue::toRaftLogEngine, StateValue::ofRaftLogEngine);
         roundTrip(input, stored -> CasRecord.decode(KEY, stored), CasRecord::encode);
         roundTrip(
                 input,

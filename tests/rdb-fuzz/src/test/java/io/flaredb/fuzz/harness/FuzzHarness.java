@@ -49,7 +49,7 @@ public final class FuzzHarness {
 
     /** Processes one input. Any exception is a finding. */
     public void run(byte[] input) throws Exception {
-        long limit = target.allocationLimit(input);
+        long limit = (4L << 20) + 1_024L * input.length; // heap bytes, for all threads together
         long allocated = runAndMeasure(input);
         // Class loading and background tasks also allocate, so only a repeated excess is a finding.
         for (int i = 0; i < ALLOCATION_RETRIES && allocated > limit; i++) {

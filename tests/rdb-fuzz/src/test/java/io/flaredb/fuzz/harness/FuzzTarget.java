@@ -19,11 +19,6 @@ public interface FuzzTarget {
     /** Restores a known state before an input. The allocation limit does not apply to this call. */
     default void prepare() throws Exception {}
 
-    /** Returns how many heap bytes all threads together may allocate to process the input. */
-    default long allocationLimit(byte[] input) {
-        return (4L << 20) + 1_024L * input.length;
-    }
-
     /** Returns whether the target's decoders log an exception when they reject an input. */
     default boolean logsRejections() {
         return false;

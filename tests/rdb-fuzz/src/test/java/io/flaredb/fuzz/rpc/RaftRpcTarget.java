@@ -33,7 +33,6 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.ReadIndexRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.HardState;
@@ -277,9 +276,7 @@ public final class RaftRpcTarget extends RpcTarget {
         @Nullable RaftGroup<Entry> group;
 
         Follower(Path dataDirectory) {
-            engine =
-                    StorageEngine.open(
-                            dataDirectory, STORAGE.withRaftLogEngine(RaftLogEngine.SEGMENTS));
+            engine = StorageEngine.open(dataDirectory, STORAGE);
             log = engine.replicas().log(REGION);
             RaftOptions options =
                     new RaftOptions(

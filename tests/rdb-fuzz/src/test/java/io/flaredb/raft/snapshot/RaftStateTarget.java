@@ -18,7 +18,6 @@ import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Encoder;
 import io.flaredb.shaded.jraft.option.RaftMetaStorageOptions;
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.HardState;
@@ -45,7 +44,7 @@ public final class RaftStateTarget implements FuzzTarget {
     private final RaftLog log;
 
     public RaftStateTarget(Path directory) {
-        engine = StorageEngine.open(directory, STORAGE.withRaftLogEngine(RaftLogEngine.SEGMENTS));
+        engine = StorageEngine.open(directory, STORAGE);
         log = engine.replicas().log(new RegionId(1));
     }
 

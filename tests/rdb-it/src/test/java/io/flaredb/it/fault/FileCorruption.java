@@ -15,10 +15,10 @@ import java.util.stream.Stream;
 
 /** Simulates on-disk corruption by changing random bytes in one kind of database file. */
 public enum FileCorruption {
-    /** The Raft log's WAL and SST files, or its segments. */
-    RAFT_LOG(".*/raft(-log)?/\\d+\\.(log|sst)"),
+    /** The Raft log's WAL and SST files. */
+    RAFT_LOG(".*/raft/\\d+\\.(log|sst)"),
     /** The data instance's WAL, which holds region metadata that is not yet flushed. */
-    WAL("(?!.*/raft(-log)?/).*/\\d+\\.log"),
+    WAL("(?!.*/raft/).*/\\d+\\.log"),
     /** The data instance's SST files. */
     SST("(?!.*/raft/).*/\\d+\\.sst"),
     /** The manifest of either RocksDB instance, which lists the SST and WAL files. */

@@ -12,11 +12,6 @@ public final class Installation {
      */
     public static final String DISABLE_C2 = "-XX:TieredStopAtLevel=1";
 
-    private static final String RAFT_LOG_ENGINE_PROPERTY = "flaredb.it.raftLogEngine";
-
-    /** The {@code --raft-log-engine} of every store under test; empty for the default engine. */
-    private static final String RAFT_LOG_ENGINE = System.getProperty(RAFT_LOG_ENGINE_PROPERTY, "");
-
     private Installation() {}
 
     /** Returns the root of the source tree. */
@@ -43,11 +38,6 @@ public final class Installation {
         List<String> command = new ArrayList<>();
         command.add(root().resolve("bin/flaredb").toString());
         command.addAll(List.of(arguments));
-        if (!RAFT_LOG_ENGINE.isEmpty()
-                && arguments.length > 0
-                && List.of("server", "dev").contains(arguments[0])) {
-            command.add(2, "--raft-log-engine=" + RAFT_LOG_ENGINE);
-        }
         return command;
     }
 
@@ -68,7 +58,6 @@ public final class Installation {
                                         + FlareProcess.JAVA_OPTIONS_PROPERTY
                                         + "="
                                         + FlareProcess.JAVA_OPTIONS,
-                                "-D" + RAFT_LOG_ENGINE_PROPERTY + "=" + RAFT_LOG_ENGINE,
                                 "-cp",
                                 System.getProperty("java.class.path")));
         command.addAll(List.of(arguments));

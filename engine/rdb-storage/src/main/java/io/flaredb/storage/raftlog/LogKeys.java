@@ -1,4 +1,4 @@
-package io.flaredb.storage.raftlog.rocksdb;
+package io.flaredb.storage.raftlog;
 
 import io.flaredb.storage.RegionId;
 import java.nio.ByteBuffer;

@@ -1,4 +1,4 @@
-package io.flaredb.storage.raftlog.rocksdb;
+package io.flaredb.storage.raftlog;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -11,9 +11,6 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.SmallDisk;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
-import io.flaredb.storage.raftlog.HardState;
-import io.flaredb.storage.raftlog.RaftLog;
-import io.flaredb.storage.raftlog.RegionLog;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,7 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests what is specific to the RocksDB engine: file corruption, disk usage and options. */
-class RocksLogStoreTest {
+class RaftLogStoreTest {
     private static final StorageOptions OPTIONS = new StorageOptions(1 << 20, 0, 1 << 20);
     private static final RegionId REGION = new RegionId(7);
     private static final HardState VOTE = new HardState(3, "me");
@@ -106,7 +103,7 @@ class RocksLogStoreTest {
     @Test
     void appendsFromCallbackShareTheFsync() throws Exception {
         try (DataDirectory directory = DataDirectory.lock(temp);
-                RocksLogStore store = create(directory)) {
+                RaftLogStore store = create(directory)) {
             RegionLog other = store.log(new RegionId(8));
             long[] positions = new long[2];
 
@@ -126,7 +123,7 @@ class RocksLogStoreTest {
     @Test
     void boundsDiskUsageWhileLogIsCompacted() throws Exception {
         try (DataDirectory directory = DataDirectory.lock(temp);
-                RocksLogStore store = create(directory)) {
+                RaftLogStore store = create(directory)) {
             RegionLog log = store.log(REGION);
             for (int i = 1; i <= 400; i++) { // 40 MB in total
                 append(log, 100_000);
@@ -143,7 +140,7 @@ class RocksLogStoreTest {
     void reclaimsDeletedEntriesWithoutFurtherWritesWhenDiskIsFull() throws Exception {
         try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 24);
                 DataDirectory directory = DataDirectory.lock(disk.path().resolve("data"));
-                RocksLogStore store = create(directory)) {
+                RaftLogStore store = create(directory)) {
             RegionLog log = store.log(REGION);
             for (int i = 0; i < 40; i++) {
                 append(log, 100_000);
@@ -164,7 +161,7 @@ class RocksLogStoreTest {
     void reclaimsEntriesDeletedBeforeRestartWhenDiskIsFull() throws Exception {
         try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 24);
                 DataDirectory directory = DataDirectory.lock(disk.path().resolve("data"))) {
-            try (RocksLogStore store = create(directory)) {
+            try (RaftLogStore store = create(directory)) {
                 RegionLog log = store.log(REGION);
                 for (int i = 0; i < 40; i++) {
                     append(log, 100_000);
@@ -172,7 +169,7 @@ class RocksLogStoreTest {
                 log.reset(1);
             }
 
-            try (RocksLogStore store = RocksLogStore.open(directory, OPTIONS)) {
+            try (RaftLogStore store = RaftLogStore.open(directory, OPTIONS)) {
                 disk.fillUpTo(3 << 20);
 
                 await().atMost(DEADLINE).until(() -> sizeBytes(directory.path()) < 1_000_000);
@@ -193,7 +190,7 @@ class RocksLogStoreTest {
     private Path writeAndKill() throws DiskWriteException {
         Path killed = temp.resolve("killed");
         try (DataDirectory directory = DataDirectory.lock(temp.resolve("live"));
-                RocksLogStore store = create(directory)) {
+                RaftLogStore store = create(directory)) {
             RegionLog log = store.log(REGION);
             log.save(VOTE);
             for (int i = 0; i < ENTRIES; i++) {
@@ -217,14 +214,14 @@ class RocksLogStoreTest {
                 .hasMessageContaining(copy.toString());
     }
 
-    private static RocksLogStore create(DataDirectory directory) {
-        RocksLogStore.create(directory, OPTIONS);
-        return RocksLogStore.open(directory, OPTIONS);
+    private static RaftLogStore create(DataDirectory directory) {
+        RaftLogStore.create(directory, OPTIONS);
+        return RaftLogStore.open(directory, OPTIONS);
     }
 
     private static void withLog(Path dataDirectory, Consumer<RegionLog> action) {
         try (DataDirectory directory = DataDirectory.lock(dataDirectory);
-                RocksLogStore store = RocksLogStore.open(directory, OPTIONS)) {
+                RaftLogStore store = RaftLogStore.open(directory, OPTIONS)) {
             action.accept(store.log(REGION));
         }
     }
@@ -248,13 +245,13 @@ class RocksLogStoreTest {
     }
 
     private static Path largest(Path dataDirectory, String glob) {
-        return DataDirectory.list(dataDirectory.resolve(RocksLogStore.DIRECTORY), glob).stream()
+        return DataDirectory.list(dataDirectory.resolve(RaftLogStore.DIRECTORY), glob).stream()
                 .max(Comparator.comparingLong(file -> file.toFile().length()))
                 .orElseThrow();
     }
 
     private static long sizeBytes(Path dataDirectory) {
-        return DataDirectory.list(dataDirectory.resolve(RocksLogStore.DIRECTORY), "*.{sst,log}")
+        return DataDirectory.list(dataDirectory.resolve(RaftLogStore.DIRECTORY), "*.{sst,log}")
                 .stream()
                 .mapToLong(file -> file.toFile().length())
                 .sum();

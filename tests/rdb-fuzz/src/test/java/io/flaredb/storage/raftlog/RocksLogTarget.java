@@ -1,4 +1,4 @@
-package io.flaredb.storage.raftlog.rocksdb;
+package io.flaredb.storage.raftlog;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -8,8 +8,6 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DataDirectory;
-import io.flaredb.storage.raftlog.HardState;
-import io.flaredb.storage.raftlog.RegionLog;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
@@ -21,13 +19,13 @@ import java.util.List;
  */
 public final class RocksLogTarget implements FuzzTarget {
     private final DataDirectory directory;
-    private final RocksLogStore store;
+    private final RaftLogStore store;
     private long regions;
 
     public RocksLogTarget(Path path) {
         directory = DataDirectory.lock(path);
-        RocksLogStore.create(directory, STORAGE);
-        store = RocksLogStore.open(directory, STORAGE);
+        RaftLogStore.create(directory, STORAGE);
+        store = RaftLogStore.open(directory, STORAGE);
     }
 
     @Override
