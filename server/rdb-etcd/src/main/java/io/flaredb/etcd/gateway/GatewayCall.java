@@ -2,7 +2,7 @@ package io.flaredb.etcd.gateway;
 
 import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdException;
-import io.flaredb.server.rpc.ResponseMemoryBudget;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Metadata;

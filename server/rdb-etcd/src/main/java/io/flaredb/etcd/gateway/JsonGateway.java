@@ -6,7 +6,7 @@ import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.monitor.RpcMetrics;
-import io.flaredb.server.rpc.ResponseMemoryBudget;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Metadata;

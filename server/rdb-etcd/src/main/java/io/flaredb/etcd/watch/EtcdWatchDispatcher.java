@@ -179,7 +179,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
                 sizeBytes == 0 ? assembling.remove(stream) : assembling.put(stream, sizeBytes);
         long growthBytes = sizeBytes - (before == null ? 0 : before);
         assemblingBytes += growthBytes;
-        resources.budget().add(growthBytes);
+        resources.budget().reserve(growthBytes);
     }
 
     void remove(EtcdWatchStream stream) {

@@ -14,7 +14,7 @@ import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.server.rpc.ResponseMemoryBudget;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.URI;

@@ -39,7 +39,7 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
-import io.flaredb.server.watch.UnsentEventBudget;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.watch.WatchAdmission;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchResources;
@@ -79,7 +79,7 @@ class EtcdWatchTest {
     private static TestKeySpace keySpace;
 
     private final String prefix = UUID.randomUUID() + "/";
-    private final UnsentEventBudget budget = new UnsentEventBudget(10_000);
+    private final ResponseMemoryBudget budget = new ResponseMemoryBudget(10_000);
     private final List<EtcdWatchDispatcher> dispatchers = new ArrayList<>();
 
     @BeforeAll

@@ -1,36 +1,32 @@
 package io.flaredb.pd.replication;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.group.RaftGroup;
-import java.util.ArrayList;
-import java.util.List;
+import io.flaredb.raft.group.ReadIndexBatcher;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 
 /**
  * Confirms a term's leadership for batches of requests, without relying on a clock.
  *
- * <p>One ReadIndex request is in flight at a time. A request waits for the next one, because the
- * quorum of the current one may have responded before the request arrived. ReadIndex also succeeds
- * on a follower, so the term is checked again afterwards. Thread-safe and non-blocking.
+ * <p>ReadIndex also succeeds on a follower, so the term is checked again afterwards. Thread-safe
+ * and non-blocking.
  */
 final class LeadershipConfirmer {
     private static final int MAX_WAITING = 65_536;
 
     private final TermLog log;
     private final PlacementDriver driver;
-
-    @GuardedBy("this")
-    private List<CompletableFuture<PlacementDriver>> waiting = new ArrayList<>();
-
-    @GuardedBy("this")
-    private boolean inFlight;
+    private final ReadIndexBatcher batcher;
+    private final Semaphore waiting = new Semaphore(MAX_WAITING);
 
     LeadershipConfirmer(TermLog log, PlacementDriver driver) {
         this.log = log;
         this.driver = driver;
+        this.batcher =
+                new ReadIndexBatcher(() -> log.group().readIndex(RaftGroup.Consistency.READ_INDEX));
     }
 
     /** See {@link PdNode#confirmLeadership}. */
@@ -42,50 +38,23 @@ final class LeadershipConfirmer {
         if (isOnlyVoter) {
             return CompletableFuture.completedFuture(driver);
         }
+        if (!waiting.tryAcquire()) {
+            return CompletableFuture.failedFuture(
+                    new PlacementDriverException.Unavailable(
+                            new GroupBusyException(
+                                    MAX_WAITING + " requests are waiting for a quorum")));
+        }
         CompletableFuture<PlacementDriver> confirmed = new CompletableFuture<>();
-        synchronized (this) {
-            if (waiting.size() >= MAX_WAITING) {
-                return CompletableFuture.failedFuture(
-                        new PlacementDriverException.Unavailable(
-                                new GroupBusyException(
-                                        MAX_WAITING + " requests are waiting for a quorum")));
-            }
-            waiting.add(confirmed);
-            if (inFlight) {
-                return confirmed;
-            }
-            inFlight = true;
-        }
-        sendNextBatch();
-        return confirmed;
-    }
-
-    private void sendNextBatch() {
-        List<CompletableFuture<PlacementDriver>> batch;
-        synchronized (this) {
-            batch = waiting;
-            if (batch.isEmpty()) {
-                inFlight = false;
-                return;
-            }
-            waiting = new ArrayList<>();
-        }
         var _ =
-                log.group()
-                        .readIndex(RaftGroup.Consistency.READ_INDEX)
-                        .whenComplete((_, failure) -> complete(batch, failure == null));
-    }
-
-    private void complete(List<CompletableFuture<PlacementDriver>> batch, boolean hasQuorum) {
-        try {
-            if (hasQuorum && log.isOpen()) {
-                batch.forEach(request -> request.complete(driver));
-            } else {
-                PlacementDriverException rejection = log.notLeader();
-                batch.forEach(request -> request.completeExceptionally(rejection));
-            }
-        } finally {
-            sendNextBatch();
-        }
+                batcher.join()
+                        .whenComplete((_, failure) -> {
+                            waiting.release();
+                            if (failure == null && log.isOpen()) {
+                                confirmed.complete(driver);
+                            } else {
+                                confirmed.completeExceptionally(log.notLeader());
+                            }
+                        });
+        return confirmed;
     }
 }

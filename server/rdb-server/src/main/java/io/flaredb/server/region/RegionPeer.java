@@ -18,6 +18,7 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.raft.group.ReadIndexBatcher;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.apply.SnapshotPins;

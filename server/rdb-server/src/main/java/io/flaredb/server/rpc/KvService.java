@@ -5,6 +5,7 @@ import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.KvHandler;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;

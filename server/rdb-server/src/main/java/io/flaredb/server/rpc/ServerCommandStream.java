@@ -7,6 +7,7 @@ import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CommandError;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;

@@ -2,6 +2,7 @@ package io.flaredb.server.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;

@@ -1,5 +1,6 @@
 package io.flaredb.server.watch;
 
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.SequencedMap;
@@ -27,7 +28,7 @@ public final class StreamScheduler<S> {
     private record Unsent(long sizeBytes, long sinceNanos) {}
 
     private final WatchResources resources;
-    private final UnsentEventBudget budget;
+    private final ResponseMemoryBudget budget;
     private final SequencedSet<S> runnable = new LinkedHashSet<>();
     private final SequencedSet<S> waitingForMemory = new LinkedHashSet<>();
     private final SequencedMap<S, Unsent> sending = new LinkedHashMap<>(); // the oldest first
@@ -71,7 +72,7 @@ public final class StreamScheduler<S> {
 
     /** Counts a response against the budget until {@link #onSent}. */
     public void onSending(S stream, long sizeBytes) {
-        budget.add(sizeBytes);
+        budget.reserve(sizeBytes);
         sending.merge(
                 stream,
                 new Unsent(sizeBytes, System.nanoTime()),
@@ -87,7 +88,7 @@ public final class StreamScheduler<S> {
     public void onSent(S stream) {
         Unsent unsent = sending.remove(stream);
         if (unsent != null) {
-            budget.add(-unsent.sizeBytes);
+            budget.release(unsent.sizeBytes);
         }
     }
 

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -58,7 +59,7 @@ final class WatchDispatcher {
     private final WatchAdmission admission;
     private final WatchLimits limits;
     private final WatchMetrics metrics;
-    private final UnsentEventBudget budget;
+    private final ResponseMemoryBudget budget;
     private final StreamScheduler<Stream> scheduler;
     private final WatchLoop loop = new WatchLoop(this::runRound);
     private final CompletableFuture<Void> drained = new CompletableFuture<>();
@@ -367,7 +368,7 @@ final class WatchDispatcher {
         }
 
         private void setPageBytes(long bytes) {
-            budget.add(bytes - pageBytes);
+            budget.reserve(bytes - pageBytes);
             pageBytes = bytes;
         }
 

@@ -13,6 +13,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -74,7 +75,7 @@ public final class WatchHandler implements AutoCloseable {
                 new WatchResources(
                         admission,
                         limits,
-                        new UnsentEventBudget(limits.maxUnsentBytes()),
+                        new ResponseMemoryBudget(limits.maxUnsentBytes()),
                         WatchMetrics.register(metrics));
         this.dispatcher =
                 new WatchDispatcher(new WatchPageReader(engine, readPool, onCorruption), resources);

@@ -6,6 +6,7 @@ import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestContext;
 import java.nio.file.Path;

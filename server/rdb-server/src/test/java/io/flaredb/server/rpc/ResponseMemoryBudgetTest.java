@@ -8,6 +8,7 @@ import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.admission.ResponseMemoryBudget;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;

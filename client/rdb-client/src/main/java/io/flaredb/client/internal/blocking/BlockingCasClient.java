@@ -14,7 +14,6 @@ import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.operation.AsyncCasClient;
-import io.flaredb.client.internal.operation.ScanPager;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import java.util.Collection;
 import java.util.List;
@@ -101,13 +100,7 @@ public final class BlockingCasClient implements CasKv {
 
     @Override
     public Iterable<VersionedEntry> scan(KeyRange range, ScanOptions options) {
-        long limit = options.limit();
-        return () ->
-                new ScanPager.PagingIterator<>(
-                        (remaining, pageLimit) ->
-                                FutureWaiter.read(direct.scanPage(remaining, options, pageLimit)),
-                        range,
-                        limit);
+        return direct.scanner().iterable(range, options, FutureWaiter::read);
     }
 
     @Override

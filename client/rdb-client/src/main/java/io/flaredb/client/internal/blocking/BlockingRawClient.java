@@ -7,7 +7,6 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.internal.operation.AsyncRawClient;
-import io.flaredb.client.internal.operation.ScanPager;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import java.util.Collection;
 import java.util.List;
@@ -70,13 +69,7 @@ public final class BlockingRawClient implements RawKv {
 
     @Override
     public Iterable<KeyValue> scan(KeyRange range, ScanOptions options) {
-        long limit = options.limit();
-        return () ->
-                new ScanPager.PagingIterator<>(
-                        (remaining, pageLimit) ->
-                                FutureWaiter.read(direct.scanPage(remaining, options, pageLimit)),
-                        range,
-                        limit);
+        return direct.scanner().iterable(range, options, FutureWaiter::read);
     }
 
     @Override

@@ -31,7 +31,6 @@ import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasPutRequest;
-import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -54,6 +53,7 @@ public final class AsyncCasClient implements AsyncCasKv {
     private final KvSender kv;
     private final KvSender leaderKv;
     private final OperationRunner runner;
+    private final RangeScanner<VersionedEntry> scanner;
     private final RetryLoop retry;
     private final PerKeyUpdateQueue updates;
     private final Executor functionExecutor;
@@ -74,6 +74,16 @@ public final class AsyncCasClient implements AsyncCasKv {
         this.kv = kv;
         this.leaderKv = leaderKv;
         this.runner = runner;
+        this.scanner =
+                new RangeScanner<>(
+                        runner,
+                        "cas_scan",
+                        options ->
+                                ScanPager.casPages(
+                                        kv,
+                                        options.reverse(),
+                                        options.keysOnly(),
+                                        KvMessageMapper::toEntry));
         this.retry = retry;
         this.updates = updates;
         this.functionExecutor = functionExecutor;
@@ -322,54 +332,16 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit) {
-        return runner.start(
-                "cas_scan",
-                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
+        return scanner.scan(range, limit);
     }
 
     @Override
     public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
-        return runner.start("cas_scan", deadline -> scanAll(range, options, deadline));
+        return scanner.scan(range, options);
     }
 
-    /** Scans as part of another operation. */
-    public CompletableFuture<List<VersionedEntry>> scanAll(
-            KeyRange range, ScanOptions options, Deadline deadline) {
-        return ScanPager.all(pageReader(options), range, options.limit(), deadline);
-    }
-
-    /** Reads one page of a blocking scan. {@code pageLimit} replaces the limit of the options. */
-    public CompletableFuture<Page<VersionedEntry>> scanPage(
-            KeyRange range, ScanOptions options, int pageLimit) {
-        return runner.start(
-                "cas_scan",
-                deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
-    }
-
-    private ScanPager.PageReader<VersionedEntry> pageReader(ScanOptions options) {
-        return (range, limit, deadline) ->
-                ScanPager.readPage(
-                        kv,
-                        KvMethod.CAS_SCAN,
-                        range,
-                        options.reverse(),
-                        (context, part) ->
-                                CasScanRequest.newBuilder()
-                                        .setContext(context)
-                                        .setStartKey(toProto(part.startInclusive()))
-                                        .setEndKey(toProto(part.endExclusive()))
-                                        .setLimit(limit)
-                                        .setReverse(options.reverse())
-                                        .setKeysOnly(options.keysOnly())
-                                        .build(),
-                        response ->
-                                new ScanPager.Chunk<>(
-                                        response.getEntriesList().stream()
-                                                .map(KvMessageMapper::toEntry)
-                                                .toList(),
-                                        response.hasResumeKey(),
-                                        response.getResumeKey()),
-                        deadline);
+    public RangeScanner<VersionedEntry> scanner() {
+        return scanner;
     }
 
     @Override

@@ -11,14 +11,12 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
-import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
-import io.flaredb.proto.kv.RawScanRequest;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -31,10 +29,21 @@ import java.util.concurrent.CompletableFuture;
 public final class AsyncRawClient implements AsyncRawKv {
     private final KvSender kv;
     private final OperationRunner runner;
+    private final RangeScanner<KeyValue> scanner;
 
     public AsyncRawClient(KvSender kv, OperationRunner runner) {
         this.kv = kv;
         this.runner = runner;
+        this.scanner =
+                new RangeScanner<>(
+                        runner,
+                        "raw_scan",
+                        options ->
+                                ScanPager.rawPages(
+                                        kv,
+                                        options.reverse(),
+                                        options.keysOnly(),
+                                        KvMessageMapper::toEntry));
     }
 
     @Override
@@ -111,53 +120,16 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<List<KeyValue>> scan(KeyRange range, int limit) {
-        return runner.start(
-                "raw_scan",
-                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
+        return scanner.scan(range, limit);
     }
 
     @Override
     public CompletableFuture<List<KeyValue>> scan(KeyRange range, ScanOptions options) {
-        return runner.start("raw_scan", deadline -> scanAll(range, options, deadline));
+        return scanner.scan(range, options);
     }
 
-    private CompletableFuture<List<KeyValue>> scanAll(
-            KeyRange range, ScanOptions options, Deadline deadline) {
-        return ScanPager.all(pageReader(options), range, options.limit(), deadline);
-    }
-
-    /** Reads one page of a blocking scan. {@code pageLimit} replaces the limit of the options. */
-    public CompletableFuture<Page<KeyValue>> scanPage(
-            KeyRange range, ScanOptions options, int pageLimit) {
-        return runner.start(
-                "raw_scan",
-                deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
-    }
-
-    private ScanPager.PageReader<KeyValue> pageReader(ScanOptions options) {
-        return (range, limit, deadline) ->
-                ScanPager.readPage(
-                        kv,
-                        KvMethod.RAW_SCAN,
-                        range,
-                        options.reverse(),
-                        (context, part) ->
-                                RawScanRequest.newBuilder()
-                                        .setContext(context)
-                                        .setStartKey(toProto(part.startInclusive()))
-                                        .setEndKey(toProto(part.endExclusive()))
-                                        .setLimit(limit)
-                                        .setReverse(options.reverse())
-                                        .setKeysOnly(options.keysOnly())
-                                        .build(),
-                        response ->
-                                new ScanPager.Chunk<>(
-                                        response.getEntriesList().stream()
-                                                .map(KvMessageMapper::toEntry)
-                                                .toList(),
-                                        response.hasResumeKey(),
-                                        response.getResumeKey()),
-                        deadline);
+    public RangeScanner<KeyValue> scanner() {
+        return scanner;
     }
 
     @Override

@@ -10,10 +10,14 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
+import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.VersionedEntry;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -34,7 +38,7 @@ public final class ScanPager {
 
     /** Reads the first page of a range, with at most {@code limit} entries. */
     @FunctionalInterface
-    interface PageReader<E> {
+    public interface PageReader<E> {
         CompletableFuture<Page<E>> read(KeyRange range, int limit, Deadline deadline);
     }
 
@@ -43,10 +47,62 @@ public final class ScanPager {
      *
      * @param resumeKey null if the region has no more keys in the requested range
      */
-    public record Chunk<E>(List<E> entries, @Nullable Bytes resumeKey) {
-        public Chunk(List<E> entries, boolean hasResumeKey, ByteString resumeKey) {
+    record Chunk<E>(List<E> entries, @Nullable Bytes resumeKey) {
+        Chunk(List<E> entries, boolean hasResumeKey, ByteString resumeKey) {
             this(entries, hasResumeKey ? toBytes(resumeKey) : null);
         }
+    }
+
+    /** Returns a reader of raw keys that applies {@code mapper} to each entry. */
+    public static <E> PageReader<E> rawPages(
+            KvSender kv, boolean reverse, boolean keysOnly, Function<KeyValue, E> mapper) {
+        return (range, limit, deadline) ->
+                readPage(
+                        kv,
+                        KvMethod.RAW_SCAN,
+                        range,
+                        reverse,
+                        (context, part) ->
+                                RawScanRequest.newBuilder()
+                                        .setContext(context)
+                                        .setStartKey(toProto(part.startInclusive()))
+                                        .setEndKey(toProto(part.endExclusive()))
+                                        .setLimit(limit)
+                                        .setReverse(reverse)
+                                        .setKeysOnly(keysOnly)
+                                        .build(),
+                        response ->
+                                new Chunk<>(
+                                        response.getEntriesList().stream().map(mapper).toList(),
+                                        response.hasResumeKey(),
+                                        response.getResumeKey()),
+                        deadline);
+    }
+
+    /** Returns a reader of CAS keys that applies {@code mapper} to each entry. */
+    public static <E> PageReader<E> casPages(
+            KvSender kv, boolean reverse, boolean keysOnly, Function<VersionedEntry, E> mapper) {
+        return (range, limit, deadline) ->
+                readPage(
+                        kv,
+                        KvMethod.CAS_SCAN,
+                        range,
+                        reverse,
+                        (context, part) ->
+                                CasScanRequest.newBuilder()
+                                        .setContext(context)
+                                        .setStartKey(toProto(part.startInclusive()))
+                                        .setEndKey(toProto(part.endExclusive()))
+                                        .setLimit(limit)
+                                        .setReverse(reverse)
+                                        .setKeysOnly(keysOnly)
+                                        .build(),
+                        response ->
+                                new Chunk<>(
+                                        response.getEntriesList().stream().map(mapper).toList(),
+                                        response.hasResumeKey(),
+                                        response.getResumeKey()),
+                        deadline);
     }
 
     /**
@@ -54,7 +110,7 @@ public final class ScanPager {
      *
      * @param request builds the request for the part of the range that is in the region
      */
-    public static <Q, R, E> CompletableFuture<Page<E>> readPage(
+    static <Q, R, E> CompletableFuture<Page<E>> readPage(
             KvSender kv,
             KvMethod<Q, R> method,
             KeyRange range,
@@ -205,7 +261,7 @@ public final class ScanPager {
     }
 
     /** Iterates over a range and reads the next page only when the current one is exhausted. */
-    public static final class PagingIterator<E> implements Iterator<E> {
+    static final class PagingIterator<E> implements Iterator<E> {
         private final BiFunction<KeyRange, Integer, Page<E>> reader;
         private long remainingLimit;
         private @Nullable KeyRange remainingRange;
@@ -216,8 +272,7 @@ public final class ScanPager {
          *
          * @param reader blocks while it reads the first page of a range, given the page's limit
          */
-        public PagingIterator(
-                BiFunction<KeyRange, Integer, Page<E>> reader, KeyRange range, long limit) {
+        PagingIterator(BiFunction<KeyRange, Integer, Page<E>> reader, KeyRange range, long limit) {
             this.reader = reader;
             this.remainingLimit = limit;
             this.page = read(range);

@@ -16,7 +16,6 @@ import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.operation.Page;
 import io.flaredb.client.internal.operation.RangeDeleter;
 import io.flaredb.client.internal.operation.ScanPager;
-import io.flaredb.client.internal.operation.ScanPager.Chunk;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
@@ -202,28 +201,9 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
     }
 
     private CompletableFuture<RawScanResponse> rawScan(RawScanRequest scan) {
-        BiFunction<KeyRange, Integer, CompletableFuture<Page<KeyValue>>> reader =
-                (range, limit) ->
-                        ScanPager.readPage(
-                                kv,
-                                KvMethod.RAW_SCAN,
-                                range,
-                                scan.getReverse(),
-                                (context, part) ->
-                                        scan.toBuilder()
-                                                .setContext(context)
-                                                .setStartKey(toProto(part.startInclusive()))
-                                                .setEndKey(toProto(part.endExclusive()))
-                                                .setLimit(limit)
-                                                .build(),
-                                response ->
-                                        new Chunk<>(
-                                                response.getEntriesList(),
-                                                response.hasResumeKey(),
-                                                response.getResumeKey()),
-                                deadline);
         return fillPage(
-                        reader,
+                        ScanPager.rawPages(
+                                kv, scan.getReverse(), scan.getKeysOnly(), entry -> entry),
                         range(scan.getStartKey(), scan.getEndKey()),
                         scan.getLimit(),
                         new ArrayList<>(),
@@ -236,28 +216,9 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
     }
 
     private CompletableFuture<CasScanResponse> casScan(CasScanRequest scan) {
-        BiFunction<KeyRange, Integer, CompletableFuture<Page<VersionedEntry>>> reader =
-                (range, limit) ->
-                        ScanPager.readPage(
-                                kv,
-                                KvMethod.CAS_SCAN,
-                                range,
-                                scan.getReverse(),
-                                (context, part) ->
-                                        scan.toBuilder()
-                                                .setContext(context)
-                                                .setStartKey(toProto(part.startInclusive()))
-                                                .setEndKey(toProto(part.endExclusive()))
-                                                .setLimit(limit)
-                                                .build(),
-                                response ->
-                                        new Chunk<>(
-                                                response.getEntriesList(),
-                                                response.hasResumeKey(),
-                                                response.getResumeKey()),
-                                deadline);
         return fillPage(
-                        reader,
+                        ScanPager.casPages(
+                                kv, scan.getReverse(), scan.getKeysOnly(), entry -> entry),
                         range(scan.getStartKey(), scan.getEndKey()),
                         scan.getLimit(),
                         new ArrayList<>(),
@@ -275,12 +236,12 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageLimit allowance) {
      * @param sizeBytes the size of {@code entries}
      */
     private <E extends MessageLite> CompletableFuture<Page<E>> fillPage(
-            BiFunction<KeyRange, Integer, CompletableFuture<Page<E>>> reader,
+            ScanPager.PageReader<E> reader,
             KeyRange range,
             int limit,
             List<E> entries,
             long sizeBytes) {
-        return reader.apply(range, limit - entries.size())
+        return reader.read(range, limit - entries.size(), deadline)
                 .thenCompose(next -> {
                     long totalBytes =
                             sizeBytes

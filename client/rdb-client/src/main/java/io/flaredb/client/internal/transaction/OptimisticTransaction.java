@@ -92,7 +92,8 @@ record OptimisticTransaction(
             long limit =
                     Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
                             + written.values().stream().filter(Optional::isEmpty).count();
-            return cas.scanAll(range, options.withLimit(limit), deadline)
+            return cas.scanner()
+                    .scanAll(range, options.withLimit(limit), deadline)
                     .thenApply(stored -> {
                         List<VersionedEntry> visible = merge(stored, written, options);
                         KeyRange covered = coveredPart(range, visible, options);

@@ -1,4 +1,4 @@
-package io.flaredb.server.region;
+package io.flaredb.raft.group;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.concurrent.CompletableFuture;
@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  * flight are batched for the next one. A read never joins an earlier request, whose index could be
  * stale. Thread-safe.
  */
-final class ReadIndexBatcher {
+public final class ReadIndexBatcher {
     private final Supplier<CompletableFuture<Long>> readIndex;
 
     @GuardedBy("this")
@@ -24,12 +24,12 @@ final class ReadIndexBatcher {
      *
      * @param readIndex sends a ReadIndex request; must not throw
      */
-    ReadIndexBatcher(Supplier<CompletableFuture<Long>> readIndex) {
+    public ReadIndexBatcher(Supplier<CompletableFuture<Long>> readIndex) {
         this.readIndex = readIndex;
     }
 
     /** Returns the result of a request that is sent now or later. The future is shared. */
-    CompletableFuture<Long> join() {
+    public CompletableFuture<Long> join() {
         CompletableFuture<Long> batch;
         synchronized (this) {
             if (inFlight) {

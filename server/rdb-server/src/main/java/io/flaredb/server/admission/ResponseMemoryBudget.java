@@ -1,10 +1,10 @@
-package io.flaredb.server.rpc;
+package io.flaredb.server.admission;
 
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Bounds the memory of unsent responses across all connections. Responses accumulate when a client
- * stops reading or disappears without closing its connection. Thread-safe.
+ * Bounds the memory of unsent responses or watch events across all connections. Responses
+ * accumulate when a client stops reading or disappears without closing its connection. Thread-safe.
  */
 public final class ResponseMemoryBudget {
     private final AtomicLong usedBytes = new AtomicLong();
@@ -23,6 +23,16 @@ public final class ResponseMemoryBudget {
         return usedBytes.get() < maxBytes;
     }
 
+    /** Returns whether half of the budget is in use. */
+    public boolean isShort() {
+        return usedBytes.get() >= maxBytes / 2;
+    }
+
+    public long usedBytes() {
+        return usedBytes.get();
+    }
+
+    /** Counts memory, even beyond the limit. A negative size shrinks an earlier reservation. */
     public void reserve(long bytes) {
         usedBytes.addAndGet(bytes);
     }

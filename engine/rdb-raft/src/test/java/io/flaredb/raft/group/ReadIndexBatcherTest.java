@@ -1,4 +1,4 @@
-package io.flaredb.server.region;
+package io.flaredb.raft.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
