@@ -43,6 +43,7 @@
     <module>tests/rdb-fuzz</module>
     <module>tests/rdb-jetcd-client</module>
     <module>tests/rdb-testcerts</module>
+    <module>tests/rdb-testfaults</module>
     <module>tests/rdb-testlog</module>
   </modules>
 
@@ -131,6 +132,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-testcerts</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-testfaults</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -57,5 +57,10 @@
       <artifactId>slf4j-jdk14</artifactId>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testfaults</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>

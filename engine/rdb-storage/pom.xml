@@ -33,5 +33,10 @@
       <artifactId>jqwik</artifactId>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testfaults</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>

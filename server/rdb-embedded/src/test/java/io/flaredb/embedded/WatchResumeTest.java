@@ -25,6 +25,7 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.testfaults.TcpProxy;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -163,7 +164,7 @@ class WatchResumeTest {
 
     @Test
     void resumesAfterItsConnectionWasClosed() throws Exception {
-        TcpRelay relay = own(new TcpRelay());
+        TcpProxy relay = own(new TcpProxy());
         FlareDb db = watchThrough(relay);
 
         relay.disconnect();
@@ -180,10 +181,10 @@ class WatchResumeTest {
     @Test
     @Tag("full") // waits for three missed progress responses
     void detectsAConnectionThatIsSilent() throws Exception {
-        TcpRelay relay = own(new TcpRelay());
+        TcpProxy relay = own(new TcpProxy());
         FlareDb db = watchThrough(relay);
 
-        relay.silence();
+        relay.suspendConnections();
         db.cas().put(KEY, utf8("2"));
 
         assertThat(recorder.take(1)).containsExactly("put k=2");
@@ -192,18 +193,18 @@ class WatchResumeTest {
     }
 
     /** Starts a store behind the relay and a watch. Returns another client, for writes. */
-    private FlareDb watchThrough(TcpRelay relay) throws InterruptedException {
+    private FlareDb watchThrough(TcpProxy relay) throws InterruptedException {
         HostAndPort pd = startPd();
         StoreServer store =
                 own(
                         StoreServer.listen(
                                 directory.resolve("store"),
-                                new ServerAddress(ANY_PORT, relay.address()),
+                                new ServerAddress(ANY_PORT, ANY_PORT.withPort(relay.port())),
                                 List.of(pd),
                                 StoreOptions.defaults(),
                                 List.of(),
                                 _ -> {}));
-        relay.forwardTo(store.addresses().listen());
+        relay.forwardTo(store.addresses().listen().port());
         store.join();
         FlareDbOptions measured =
                 FlareDbContract.OPTIONS.withMetrics(new MicrometerMetrics(meters));
@@ -255,10 +256,10 @@ class WatchResumeTest {
 
     @Test
     void failsWithinTheTimeoutIfTheClusterIsUnreachable() throws IOException {
-        TcpRelay closed = new TcpRelay();
+        TcpProxy closed = new TcpProxy();
         closed.close();
         FlareDbOptions options = FlareDbOptions.defaults().withTimeout(Duration.ofMillis(100));
-        FlareDb db = own(FlareDb.connect(closed.address().toString(), options));
+        FlareDb db = own(FlareDb.connect("127.0.0.1:" + closed.port(), options));
 
         assertThatThrownBy(() -> db.watches().watch(KEY, recorder))
                 .isInstanceOf(UnavailableException.class);

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.CrashImage;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -18,6 +17,7 @@ import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.SnapshotFiles;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -85,7 +85,7 @@ final class AppliedRangeTest extends StateMachineFixture {
             new RaftCommand.InEpoch(1, put(MOVED, KEPT)), SHRINK, put(MOVED, MOVED)
         };
         List<ApplyResult> results = run(engine, log);
-        CrashImage.make(dir, image);
+        DirectoryCopy.make(dir, image);
 
         try (StorageEngine restarted = StorageEngine.open(image, SMALL)) {
             assertThat(machine(restarted).bounds().range()).isEqualTo(KeyRange.ALL);

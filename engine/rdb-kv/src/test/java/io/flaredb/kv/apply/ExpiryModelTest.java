@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.CrashImage;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
@@ -23,6 +22,7 @@ import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.SnapshotFiles;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -324,7 +324,7 @@ final class ExpiryModelTest extends StateMachineFixture {
 
         void crash() {
             Path image = directory.resolveSibling("crash-" + log.size());
-            CrashImage.make(directory, image);
+            DirectoryCopy.make(directory, image);
             store.close();
             directory = image;
             store = StorageEngine.open(directory, SMALL);

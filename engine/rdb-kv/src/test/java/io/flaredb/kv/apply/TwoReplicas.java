@@ -3,13 +3,13 @@ package io.flaredb.kv.apply;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.CrashImage;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import io.flaredb.storage.snapshot.SnapshotFiles;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -102,7 +102,7 @@ final class TwoReplicas implements AutoCloseable {
         Replica replica = replicas.get(which);
         long flushed = replica.engine.replicas().flushedIndex(REGION);
         Path image = newDirectory();
-        CrashImage.make(replica.data, image);
+        DirectoryCopy.make(replica.data, image);
         replica.engine.close();
         replica.data = image;
         replica.engine = StorageEngine.open(image, StateMachineFixture.SMALL);
@@ -151,6 +151,6 @@ final class TwoReplicas implements AutoCloseable {
     @Override
     public void close() {
         replicas.forEach(replica -> replica.engine.close());
-        CrashImage.delete(directory);
+        DirectoryCopy.delete(directory);
     }
 }

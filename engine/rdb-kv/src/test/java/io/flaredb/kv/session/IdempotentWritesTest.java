@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.CrashImage;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
@@ -16,6 +15,7 @@ import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.snapshot.SnapshotFiles;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -157,7 +157,7 @@ class IdempotentWritesTest extends StateMachineFixture {
         apply(id(1, 1), swapping("k", 0, "a"));
         engine.replicas().flush();
         apply(id(2, 1), swapping("k", 1, "b"));
-        CrashImage.make(dir, otherDir);
+        DirectoryCopy.make(dir, otherDir);
         engine.close();
         engine = StorageEngine.open(otherDir, SMALL);
         index = engine.appliedIndex(REGION);

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.CrashImage;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.apply.ApplyBatch;
 import io.flaredb.kv.command.ClientRequestId;
@@ -18,6 +17,7 @@ import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -69,7 +69,7 @@ class ResultBlockTest extends StateMachineFixture {
 
     /** Simulates a machine crash, which loses all unflushed data. */
     private void crash(Path image) throws IOException {
-        CrashImage.make(dir, image);
+        DirectoryCopy.make(dir, image);
         engine.close();
         dir = image;
         engine = StorageEngine.open(dir, SMALL);

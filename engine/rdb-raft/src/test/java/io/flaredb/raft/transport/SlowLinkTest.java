@@ -21,6 +21,7 @@ import io.flaredb.shaded.jraft.rpc.InvokeCallback;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
+import io.flaredb.testfaults.TcpProxy;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.stub.ClientCalls;
@@ -88,11 +89,11 @@ class SlowLinkTest {
                     InsecureServerCredentials.create(),
                     List.of(service),
                     Duration.ZERO);
-    private final ThrottlingProxy link;
+    private final TcpProxy link;
     private final ConnectionPool connections;
 
     SlowLinkTest() throws IOException {
-        link = new ThrottlingProxy(server.address().port(), MIB);
+        link = new TcpProxy().forwardTo(server.address().port()).throttle(MIB);
         HostAndPort address = server.address().withPort(link.port());
         connections =
                 new ConnectionPool(
@@ -156,7 +157,7 @@ class SlowLinkTest {
 
     @Test
     void controlMessagesOvertakeEntries() throws Exception {
-        link.stallAfterBytes = 16 * 1024;
+        link.stallAfter(16 * 1024);
         send(append(1), LONG_TIMEOUT_MILLIS).get(); // connects
         CompletableFuture<Void> large = send(append(MIB), LONG_TIMEOUT_MILLIS);
 
@@ -167,7 +168,7 @@ class SlowLinkTest {
 
     @Test
     void controlMessagesAndEntriesOvertakeSnapshot() throws Exception {
-        link.stallAfterBytes = 16 * 1024;
+        link.stallAfter(16 * 1024);
         var snapshot =
                 ClientCalls.futureUnaryCall(
                         connections
@@ -197,7 +198,7 @@ class SlowLinkTest {
 
     @Test
     void stalledAppendTimesOutAndNextOneUsesNewConnection() throws Exception {
-        link.stallAfterBytes = 16 * 1024;
+        link.stallAfter(16 * 1024);
         send(append(1), LONG_TIMEOUT_MILLIS).get(); // connects
 
         CompletableFuture<Void> stalled = send(append(MIB), 300);

@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.nio.file.Path;

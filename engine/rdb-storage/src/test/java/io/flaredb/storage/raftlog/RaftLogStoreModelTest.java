@@ -2,11 +2,11 @@ package io.flaredb.storage.raftlog;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.SmallDisk;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.testfaults.DirectoryCopy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.scripted.SingleStoreFixture;
+import io.flaredb.testfaults.TcpProxy;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
@@ -22,8 +23,8 @@ class SlowClientLinkTest extends SingleStoreFixture {
     private static final Bytes LARGE = Bytes.wrap(new byte[3 * MIB / 2]);
 
     /** Routes the client through a slow link, connects, and returns the link. */
-    private SlowLinkProxy connectAt(long bytesPerSecond) throws IOException {
-        SlowLinkProxy link = new SlowLinkProxy(storeServer.port(), bytesPerSecond);
+    private TcpProxy connectAt(long bytesPerSecond) throws IOException {
+        TcpProxy link = new TcpProxy().forwardTo(storeServer.port()).throttle(bytesPerSecond);
         placement.everythingOn("127.0.0.1:" + link.port());
         db.raw().get(KEY);
         store.contexts.clear();
@@ -32,7 +33,7 @@ class SlowClientLinkTest extends SingleStoreFixture {
 
     @Test
     void largeResponseOnBatchStreamIsRequestedOnce() throws IOException {
-        try (SlowLinkProxy link = connectAt(MIB)) {
+        try (TcpProxy link = connectAt(MIB)) {
             store.raw.put(KEY, LARGE);
 
             assertThat(db.raw().get(KEY)).contains(LARGE);
@@ -42,7 +43,7 @@ class SlowClientLinkTest extends SingleStoreFixture {
 
     @Test
     void largeUnaryResponseIsRequestedOnce() throws IOException {
-        try (SlowLinkProxy link = connectAt(MIB)) {
+        try (TcpProxy link = connectAt(MIB)) {
             store.raw.put(KEY, LARGE);
 
             assertThat(db.raw().batchGet(List.of(KEY))).isEqualTo(Map.of(KEY, LARGE));
@@ -53,7 +54,7 @@ class SlowClientLinkTest extends SingleStoreFixture {
     /** The upload takes 3 s, and the per-attempt timeout for its size is 2.5 s. */
     @Test
     void largeRequestIsSentOnce() throws IOException {
-        try (SlowLinkProxy link = connectAt(MIB / 2)) {
+        try (TcpProxy link = connectAt(MIB / 2)) {
             int connections = storeServer.connections.get();
 
             db.raw().put(KEY, LARGE);
@@ -87,8 +88,8 @@ class SlowClientLinkTest extends SingleStoreFixture {
 
     @Test
     void stalledResponseIsHedged() throws IOException {
-        try (SlowLinkProxy link = connectAt(MIB)) {
-            link.stallAfterBytes = 64 * 1024;
+        try (TcpProxy link = connectAt(MIB)) {
+            link.stallAfter(64 * 1024);
             store.raw.put(KEY, LARGE);
 
             var value = db.raw().async().get(KEY);

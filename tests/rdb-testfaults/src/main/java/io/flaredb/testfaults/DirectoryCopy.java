@@ -1,4 +1,4 @@
-package io.flaredb.kv;
+package io.flaredb.testfaults;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -10,11 +10,11 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
-/** Copies an open data directory, which yields the state that a crash would leave on disk. */
-public final class CrashImage {
-    private CrashImage() {}
+/** Copies an open data directory, which yields the files that killing the process would leave. */
+public final class DirectoryCopy {
+    private DirectoryCopy() {}
 
-    /** Replaces {@code to} with a copy, and retries if RocksDB changed its files meanwhile. */
+    /** Replaces {@code to} with a copy of {@code from}. Retries if files change during the copy. */
     public static void make(Path from, Path to) {
         try {
             Map<Path, Long> before;
@@ -34,12 +34,12 @@ public final class CrashImage {
         try {
             Files.copy(from, to);
         } catch (NoSuchFileException e) {
-            // The file was deleted concurrently; the caller detects this and retries.
+            // The file was deleted concurrently. The caller sees different sizes and retries.
         }
     }
 
     private static Map<Path, Long> sizes(Path directory) throws IOException {
-        Map<Path, Long> sizes = new TreeMap<>(); // a directory sorts before its files
+        Map<Path, Long> sizes = new TreeMap<>(); // sorts parents before their children
         try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.toList()) {
                 sizes.put(file, Files.isRegularFile(file) ? Files.size(file) : 0);

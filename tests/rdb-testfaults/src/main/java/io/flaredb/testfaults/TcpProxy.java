@@ -1,31 +1,32 @@
-package io.flaredb.client.internal.remote;
+package io.flaredb.testfaults;
 
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
-/** A TCP proxy that simulates a slow link to a loopback port. */
-final class SlowLinkProxy implements AutoCloseable {
+/** A proxy between loopback ports that can throttle, stall and close connections. Thread-safe. */
+public final class TcpProxy implements AutoCloseable {
     private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
     private final List<Socket> sockets = new CopyOnWriteArrayList<>();
-    private final long bytesPerSecond;
+    private final CompletableFuture<Integer> targetPort = new CompletableFuture<>();
+    private final CompletableFuture<Void> resumed = new CompletableFuture<>();
+    private volatile List<Socket> suspended = List.of();
+    private volatile long bytesPerSecond = Long.MAX_VALUE;
+    private volatile long stallAfterBytes = Long.MAX_VALUE;
 
-    /** Each direction of a connection stalls permanently after this many bytes. */
-    volatile long stallAfterBytes = Long.MAX_VALUE;
-
-    /** Starts a proxy that limits each direction of each connection to the given rate. */
-    SlowLinkProxy(int targetPort, long bytesPerSecond) throws IOException {
-        this.bytesPerSecond = bytesPerSecond;
+    /** Listens on a free port. Connections wait until {@link #forwardTo} names the target. */
+    public TcpProxy() throws IOException {
         start(() -> {
             while (!listener.isClosed()) {
                 Socket client = listener.accept();
                 sockets.add(client);
-                Socket server = new Socket(InetAddress.getLoopbackAddress(), targetPort);
+                Socket server = new Socket(InetAddress.getLoopbackAddress(), targetPort.join());
                 sockets.add(server);
                 start(() -> forward(client, server));
                 start(() -> forward(server, client));
@@ -33,7 +34,40 @@ final class SlowLinkProxy implements AutoCloseable {
         });
     }
 
-    int port() {
+    public TcpProxy forwardTo(int port) {
+        targetPort.complete(port);
+        return this;
+    }
+
+    /** Limits each direction of each connection to the given rate. */
+    public TcpProxy throttle(long bytesPerSecond) {
+        this.bytesPerSecond = bytesPerSecond;
+        return this;
+    }
+
+    /** Stalls each direction of a connection permanently after this many bytes. */
+    public void stallAfter(long bytes) {
+        stallAfterBytes = bytes;
+    }
+
+    /** Closes the existing connections. New connections work. */
+    public void disconnect() throws IOException {
+        for (Socket socket : sockets) {
+            socket.close();
+        }
+    }
+
+    /** Holds back the data of the existing connections. New connections work. */
+    public void suspendConnections() {
+        suspended = List.copyOf(sockets);
+    }
+
+    /** Ends the suspension permanently. */
+    public void resumeConnections() {
+        resumed.complete(null);
+    }
+
+    public int port() {
         return listener.getLocalPort();
     }
 
@@ -42,6 +76,9 @@ final class SlowLinkProxy implements AutoCloseable {
         byte[] buffer = new byte[16 * 1024];
         for (long total = 0; total < stallAfterBytes; ) {
             int count = from.getInputStream().read(buffer);
+            if (suspended.contains(from)) {
+                resumed.join();
+            }
             if (count < 0) {
                 to.shutdownOutput();
                 return;
@@ -71,9 +108,8 @@ final class SlowLinkProxy implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
+        resumeConnections();
         listener.close();
-        for (Socket socket : sockets) {
-            socket.close();
-        }
+        disconnect();
     }
 }

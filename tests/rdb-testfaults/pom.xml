@@ -1,0 +1,19 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>io.flaredb</groupId>
+    <artifactId>flaredb-parent</artifactId>
+    <version>0.1.0-SNAPSHOT</version>
+    <relativePath>../../pom.xml</relativePath>
+  </parent>
+
+  <artifactId>rdb-testfaults</artifactId>
+  <description>Network and crash faults for the tests of the other modules.</description>
+
+  <properties>
+    <flaredb.module.name>io.flaredb.testfaults</flaredb.module.name>
+    <!-- The client's tests, which compile for Java 17, use this module. -->
+    <maven.compiler.release>17</maven.compiler.release>
+  </properties>
+</project>
