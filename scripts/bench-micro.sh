@@ -28,7 +28,7 @@ here=$PWD
 cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 2
-(maven . -pl :rdb-bench -am package -DskipTests)
+(maven . -Pcompare -pl :rdb-compare -am package -DskipTests)
 root=$PWD
 cd "$here"
 
@@ -51,7 +51,7 @@ trap 'exit 143' TERM HUP
 set -m # Start JMH in its own process group.
 "$java_home/bin/java" --enable-native-access=ALL-UNNAMED \
     --sun-misc-unsafe-memory-access=allow -Djava.io.tmpdir="$data" \
-    -cp "$root/cli/rdb-bench/target/test-classes:$root/cli/rdb-bench/target/classes:$(cat "$root/cli/rdb-bench/target/classpath")" \
+    -cp "$root/tools/compare/target/test-classes:$root/tools/compare/target/classes:$(cat "$root/tools/compare/target/classpath")" \
     org.openjdk.jmh.Main "$@" &
 jmh=$!
 set +m

@@ -96,10 +96,10 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 export FLAREDB_REBUILD=no # an edit during the measurement must not start a build
 find_java || exit 2
 if [ -n "$build" ]; then
-    (maven . -pl :rdb-bench,:rdb-cli -am package -DskipTests)
+    (maven . -Pcompare -pl :rdb-compare -am package -Dmaven.test.skip=true)
 fi
-[ -f cli/rdb-bench/target/classpath ] || fail "cli/rdb-bench is not built; run without --no-build"
-classpath=cli/rdb-bench/target/classes:$(cat cli/rdb-bench/target/classpath)
+classpath=tools/compare/target/rdb-compare.jar
+[ -f $classpath ] || fail "tools/compare is not built; run without --no-build"
 mkdir -p "$out"
 
 dev='' load='' data=''
@@ -157,7 +157,7 @@ ycsb() {
     properties "$3" >"$out/workload$3"
     "$java_home/bin/java" --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
         -cp "$classpath" site.ycsb.Client "$1" -s \
-        -db "io.flaredb.bench.ycsb.${2^}Binding" -P "$out/workload$3" \
+        -db "io.flaredb.compare.ycsb.${2^}Binding" -P "$out/workload$3" \
         -p flaredb.pd="$pd" -p table="$2$round" -p recordcount="$records" \
         -p operationcount="$operations" -p threadcount="$threads" \
         -p measurementtype=hdrhistogram -p hdrhistogram.percentiles=50,99 \

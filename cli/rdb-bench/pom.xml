@@ -9,7 +9,7 @@
   </parent>
 
   <artifactId>rdb-bench</artifactId>
-  <description>Load generator, baselines, YCSB bindings and microbenchmarks for FlareDB.</description>
+  <description>The load generator behind flaredb bench.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.bench</flaredb.module.name>
@@ -32,98 +32,10 @@
       <groupId>org.knowm.xchart</groupId>
       <artifactId>xchart</artifactId>
     </dependency>
-    <!-- The baselines measure RocksDB and gRPC without FlareDB. -->
-    <dependency>
-      <groupId>org.rocksdb</groupId>
-      <artifactId>rocksdbjni</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-api</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-stub</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-netty-shaded</artifactId>
-    </dependency>
-    <!-- Only the YCSB bindings need this, and they run inside YCSB. The CLI does not ship it. -->
-    <dependency>
-      <groupId>site.ycsb</groupId>
-      <artifactId>core</artifactId>
-      <scope>provided</scope>
-    </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-embedded</artifactId>
       <scope>test</scope>
     </dependency>
-    <dependency>
-      <groupId>io.flaredb</groupId>
-      <artifactId>rdb-storage</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.flaredb</groupId>
-      <artifactId>rdb-kv</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.flaredb</groupId>
-      <artifactId>rdb-pd</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.flaredb</groupId>
-      <artifactId>rdb-server</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.openjdk.jmh</groupId>
-      <artifactId>jmh-core</artifactId>
-      <scope>test</scope>
-    </dependency>
   </dependencies>
-
-  <build>
-    <plugins>
-      <plugin>
-        <!-- Writes the class path for scripts/ycsb.sh and scripts/bench-micro.sh. -->
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-dependency-plugin</artifactId>
-        <executions>
-          <execution>
-            <id>classpath</id>
-            <phase>package</phase>
-            <goals>
-              <goal>build-classpath</goal>
-            </goals>
-            <configuration>
-              <outputFile>${project.build.directory}/classpath</outputFile>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-compiler-plugin</artifactId>
-        <executions>
-          <execution>
-            <id>default-testCompile</id>
-            <configuration>
-              <annotationProcessorPaths combine.children="append">
-                <path>
-                  <groupId>org.openjdk.jmh</groupId>
-                  <artifactId>jmh-generator-annprocess</artifactId>
-                  <version>${jmh.version}</version>
-                </path>
-              </annotationProcessorPaths>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
-  </build>
 </project>

@@ -9,14 +9,14 @@
   </parent>
 
   <artifactId>rdb-compare</artifactId>
-  <description>Runs the same workloads against FlareDB and other key-value stores. A development tool that is not published.</description>
+  <description>The comparison with other key-value stores, the baselines, the YCSB bindings and the microbenchmarks. These development tools are not published.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.compare</flaredb.module.name>
     <zookeeper.version>3.9.5</zookeeper.version>
     <lettuce.version>6.8.1.RELEASE</lettuce.version>
     <!-- Picocli sets these fields. -->
-    <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Spec</errorprone.flags>
+    <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Spec,picocli.CommandLine.Mixin</errorprone.flags>
   </properties>
 
   <dependencies>
@@ -116,6 +116,24 @@
       <artifactId>lettuce-core</artifactId>
       <version>${lettuce.version}</version>
     </dependency>
+    <dependency>
+      <!-- The baselines share the options and the output of flaredb bench. -->
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-cli</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.rocksdb</groupId>
+      <artifactId>rocksdbjni</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>site.ycsb</groupId>
+      <artifactId>core</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.openjdk.jmh</groupId>
+      <artifactId>jmh-core</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>
@@ -169,6 +187,35 @@
             <configuration>
               <includeScope>runtime</includeScope>
               <outputDirectory>${project.build.directory}/lib</outputDirectory>
+            </configuration>
+          </execution>
+          <execution>
+            <!-- Writes the class path for scripts/bench-micro.sh. -->
+            <id>classpath</id>
+            <phase>package</phase>
+            <goals>
+              <goal>build-classpath</goal>
+            </goals>
+            <configuration>
+              <outputFile>${project.build.directory}/classpath</outputFile>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>default-testCompile</id>
+            <configuration>
+              <annotationProcessorPaths combine.children="append">
+                <path>
+                  <groupId>org.openjdk.jmh</groupId>
+                  <artifactId>jmh-generator-annprocess</artifactId>
+                  <version>${jmh.version}</version>
+                </path>
+              </annotationProcessorPaths>
             </configuration>
           </execution>
         </executions>

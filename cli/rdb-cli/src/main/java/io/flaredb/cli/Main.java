@@ -9,6 +9,7 @@ import io.flaredb.rpc.RpcChannel;
 import java.io.PrintWriter;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import picocli.CommandLine;
@@ -30,13 +31,24 @@ public final class Main {
 
     /** Runs one command in the given environment and returns its exit code. */
     public static int run(CliEnvironment environment, String... args) {
+        return execute(
+                () -> {
+                    // Off by default: a log would only duplicate the command's own error message.
+                    Logging.configure(
+                            LogLevel.ofEnvironment(environment.variables(), LogLevel.OFF),
+                            environment.log());
+                    return Subcommands.attachTo(new FlaredbCommand(environment), args);
+                },
+                environment,
+                args);
+    }
+
+    /** Runs any command with the parsing rules, error reports and exit codes of {@code flaredb}. */
+    public static int execute(
+            Supplier<CommandLine> command, CliEnvironment environment, String... args) {
         ErrorReporter errors = new ErrorReporter(environment.err(), requestsJson(args));
         try {
-            // Off by default: a log would only duplicate the command's own error message.
-            Logging.configure(
-                    LogLevel.ofEnvironment(environment.variables(), LogLevel.OFF),
-                    environment.log());
-            CommandLine line = commandLine(environment, errors, args);
+            CommandLine line = configure(command.get(), environment, errors);
             int exitCode = line.execute(args);
             if (exitCode == ExitCode.OK.number()) {
                 environment.out().finish(); // picocli does not check its own writes
@@ -67,10 +79,9 @@ public final class Main {
                         || last.matchedOptions().stream().anyMatch(ArgSpec::required));
     }
 
-    private static CommandLine commandLine(
-            CliEnvironment environment, ErrorReporter errors, String... args) {
-        return Subcommands.attachTo(new FlaredbCommand(environment), args)
-                .setOut(new PrintWriter(environment.out(), true, StandardCharsets.UTF_8))
+    private static CommandLine configure(
+            CommandLine command, CliEnvironment environment, ErrorReporter errors) {
+        return command.setOut(new PrintWriter(environment.out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(environment.err(), true, StandardCharsets.UTF_8))
                 .setExpandAtFiles(false) // a key may start with @
                 .registerConverter(Path.class, new Converters.FilePath())

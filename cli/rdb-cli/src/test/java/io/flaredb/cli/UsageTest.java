@@ -37,7 +37,7 @@ raw help put                           | one of put, get, delete, scan, count,
 raw gett get                           | unknown command 'gett'; did you mean get?
 dev -o text                            | unknown option '-o' (see flaredb dev --help)
 region transfer-leader 2 --too 3       | unknown option '--too'; did you mean --to or --token-file?
-bench baselines --rate 5                | unknown option '--rate' (see flaredb bench baselines --help)
+bench leases --plot 5                  | unknown option '--plot' (see flaredb bench leases --help)
 dev --pd 127.0.0.1:2379                | unknown option '--pd'; did you mean --pd-addr? (see flaredb dev --help)
 --pd 127.0.0.1:2379 dev --data-dir=/dev/null | '--pd' is not an option of dev (see flaredb dev --help)
 --pd 127.0.0.1:2379 pd --data-dir=/dev/null | '--pd' is not an option of pd
@@ -137,11 +137,11 @@ region transfer-leader 2               | missing required option: '--to=STORE'
 region transfer-leader 2 --to x        | '--to': 'x' is not an integer between 0 and 18446744073709551615
 region add-peer 2                      | missing required option: '--store=STORE'
 region remove-peer 2                   | missing required option: '--store=STORE'
-bench                                  | missing command; expected one of run, tso, expiry, leases, baselines
+bench                                  | missing command; expected one of run, tso, expiry, leases
 bench run --workload putt              | 'putt' is not one of put, get, get-stale, cas, cas-contended, scan, mixed, tso, watch-latency, watch-fanout, lock, transfer
 bench run --workload put,get-stale,put | --workload contains a duplicate: [put, get-stale, put]
 bench run --in-flight 64,1,64          | --in-flight contains a duplicate: [64, 1, 64]
-bench baselines --in-flight 64,64       | --in-flight contains a duplicate: [64, 64]
+bench run --in-flight 64,64            | --in-flight contains a duplicate: [64, 64]
 bench run --in-flight 0                | '0' is not an integer between 1 and 65536
 bench run --in-flight 1,x              | 'x' is not an integer between 1 and 65536
 bench run --in-flight 65537            | '65537' is not an integer between 1 and 65536
@@ -161,8 +161,6 @@ bench run --json /no/such/file         | --json: cannot write /no/such/file: no 
 bench run --json=                      | '--json': '' is not a file or directory path
 bench run --json r --plot ./r          | --json and --plot are the same file: r
 bench run --plot /                     | --plot: cannot write /: it is a directory
-bench baselines --dir=                  | '--dir': '' is not a file or directory path
-bench baselines --dir /no/such          | --dir: no such directory: /no/such
 raw get abc --encoding hex             | KEY is not valid hex; it must consist of pairs of the digits 0-9 and a-f
 raw get zz --encoding hex              | KEY is not valid hex
 raw put 00 zz --encoding hex           | VALUE is not valid hex

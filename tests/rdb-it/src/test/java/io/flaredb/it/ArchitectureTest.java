@@ -120,8 +120,7 @@ class ArchitectureTest {
 
     @ParameterizedTest
     @CsvSource({
-        // The benchmark baselines measure plain RocksDB.
-        "org.rocksdb..,       'io.flaredb.storage.. io.flaredb.bench.baseline..'",
+        "org.rocksdb..,       'io.flaredb.storage..'",
         "io.flaredb.shaded.., 'io.flaredb.raft..'",
         "org.bouncycastle..,  'io.flaredb.cert..'",
         "picocli..,           'io.flaredb.cli..'",

@@ -114,6 +114,7 @@ class SourceTreeTest {
                         "scripts/failover.sh",
                         "scripts/torture.sh",
                         "scripts/fuzz.sh",
+                        "scripts/bench-baselines.sh",
                         "scripts/bench-micro.sh",
                         "scripts/bench-compare.sh",
                         "scripts/ycsb.sh")) {

@@ -6,12 +6,11 @@ import picocli.CommandLine.Command;
 /** Groups the {@code flaredb bench} commands. */
 @Command(
         name = "bench",
-        description = "Measure the cluster's throughput and latency, and this machine's baselines.",
+        description = "Measure the cluster's throughput and latency.",
         subcommands = {
             BenchRunCommand.class,
             BenchTsoCommand.class,
             BenchExpiryCommand.class,
-            BenchLeasesCommand.class,
-            BenchBaselinesCommand.class
+            BenchLeasesCommand.class
         })
 public final class BenchCommand extends CommandGroup {}

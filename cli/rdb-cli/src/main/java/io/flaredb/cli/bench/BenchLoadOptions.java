@@ -17,7 +17,7 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
 /** The options shared by the benchmark commands: concurrency, duration, value size and progress. */
-final class BenchLoadOptions {
+public final class BenchLoadOptions {
     private static final Duration DEFAULT_WARM_UP_LIMIT = Duration.ofSeconds(60);
 
     @Spec(Spec.Target.MIXEE)
@@ -74,12 +74,12 @@ final class BenchLoadOptions {
                             + " are a terminal.")
     private boolean progress;
 
-    List<Integer> inFlight() {
+    public List<Integer> inFlight() {
         requireDistinct("--in-flight", inFlight);
         return inFlight;
     }
 
-    int maxInFlight() {
+    public int maxInFlight() {
         return Collections.max(inFlight());
     }
 
@@ -93,15 +93,15 @@ final class BenchLoadOptions {
         }
     }
 
-    int valueBytes() {
+    public int valueBytes() {
         return valueBytes;
     }
 
-    Duration duration() {
+    public Duration duration() {
         return Duration.ofSeconds(seconds);
     }
 
-    WarmUp warmUp() {
+    public WarmUp warmUp() {
         if (warmUpLimit == null) {
             boolean longer = warmUp.compareTo(DEFAULT_WARM_UP_LIMIT) > 0;
             return new WarmUp(warmUp, longer ? warmUp : DEFAULT_WARM_UP_LIMIT);
@@ -121,7 +121,7 @@ final class BenchLoadOptions {
      * @param prefix identifies the target; see {@link BenchProgress#warnIfUnreliable}
      */
     @SuppressWarnings("SystemConsoleNull") // null for a daemon or in a pipe
-    ProgressListener progress(CliEnvironment environment, String prefix) {
+    public ProgressListener progress(CliEnvironment environment, String prefix) {
         Console console = System.console();
         boolean interactive = console != null && console.isTerminal();
         return progress || interactive

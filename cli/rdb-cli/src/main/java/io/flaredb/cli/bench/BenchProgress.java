@@ -14,7 +14,7 @@ import java.util.Locale;
 import java.util.concurrent.TimeUnit;
 
 /** Prints the progress of a load every two seconds. Not thread-safe. */
-final class BenchProgress implements ProgressListener {
+public final class BenchProgress implements ProgressListener {
     private static final long INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private final PrintStream err;
@@ -76,7 +76,7 @@ final class BenchProgress implements ProgressListener {
      *
      * @param prefix printed before the workload's name; empty for the cluster
      */
-    static void warnIfUnreliable(PrintStream err, String prefix, LoadResult result) {
+    public static void warnIfUnreliable(PrintStream err, String prefix, LoadResult result) {
         String load = load(prefix, result.options());
         if (!result.steady()) {
             Diagnostics.print(
@@ -105,7 +105,7 @@ final class BenchProgress implements ProgressListener {
      *
      * @throws CommandException if a load had failed operations or no successful ones
      */
-    static void requireSuccess(List<LoadResult> results) {
+    public static void requireSuccess(List<LoadResult> results) {
         long failed =
                 results.stream()
                         .filter(each -> each.failures() > 0 || each.operations() == 0)

@@ -12,7 +12,7 @@ import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
 /** Formats benchmark results as a text table. */
-final class BenchTable {
+public final class BenchTable {
     private BenchTable() {}
 
     /**
@@ -63,15 +63,15 @@ final class BenchTable {
     }
 
     /** Returns the workload's name on the command line. */
-    static String name(Workload workload) {
+    public static String name(Workload workload) {
         return Converters.Choice.name(workload);
     }
 
-    static String whole(double number) {
+    public static String whole(double number) {
         return String.format(Locale.ROOT, "%.0f", number);
     }
 
-    static String millis(Duration duration) {
+    public static String millis(Duration duration) {
         return String.format(Locale.ROOT, "%.2f", duration.toNanos() / 1e6);
     }
 

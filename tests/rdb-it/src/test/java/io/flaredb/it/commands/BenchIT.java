@@ -13,6 +13,7 @@ import io.flaredb.it.process.Installation;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -22,6 +23,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** End-to-end smoke tests of {@code flaredb bench}. They make no assertions about performance. */
 class BenchIT {
@@ -146,15 +149,15 @@ class BenchIT {
     @Tag("full")
     void measuresBaselinesAndComparesTheCluster() {
         ProcessResult baselines =
-                cli().run(
-                                "bench",
-                                "baselines",
+                startBaselines(
                                 "--in-flight=8",
                                 "--seconds=1",
                                 "--warm-up=100ms",
                                 "--warm-up-limit=100ms",
                                 "--dir=" + directory,
-                                "--cluster");
+                                "--endpoints=" + dev.awaitReady().after("pd"),
+                                "--cluster")
+                        .awaitExit();
 
         assertThat(baselines.exitCode()).as(baselines.toString()).isZero();
         assertThat(baselines.stdout())
@@ -165,10 +168,26 @@ class BenchIT {
                 .contains("%)");
     }
 
+    @ParameterizedTest
+    @CsvSource({"'', is not a file or directory path", "/no/such, no such directory: /no/such"})
+    @Tag("ci") // needs tools/compare
+    void baselinesRejectAnInvalidDirectory(String dir, String message) {
+        ProcessResult baselines = startBaselines("--dir=" + dir).awaitExit();
+
+        assertThat(baselines.exitCode()).as(baselines.toString()).isEqualTo(2);
+        assertThat(baselines.stderr()).contains(message);
+    }
+
+    private static FlareProcess startBaselines(String... options) {
+        List<String> command = new ArrayList<>(List.of("scripts/bench-baselines.sh", "--no-build"));
+        command.addAll(List.of(options));
+        return FlareProcess.start(command, Map.of());
+    }
+
     @Test
-    void deletesTemporaryFilesOnSigterm() throws Exception {
-        try (FlareProcess baselines =
-                FlareProcess.flaredb("bench", "baselines", "--in-flight=8", "--dir=" + directory)) {
+    @Tag("ci") // needs tools/compare
+    void baselinesDeleteTemporaryFilesOnSigterm() throws Exception {
+        try (FlareProcess baselines = startBaselines("--in-flight=8", "--dir=" + directory)) {
             await().atMost(FlareProcess.DEADLINE).until(() -> containsAnyFile(directory));
             baselines.terminate();
         }

@@ -1,8 +1,0 @@
-/**
- * JMH microbenchmarks of individual components, run by {@code scripts/bench-micro.sh} and not by
- * the test suite. JMH's threads own the benchmark state.
- */
-@NullMarked
-package io.flaredb.bench.micro;
-
-import org.jspecify.annotations.NullMarked;
