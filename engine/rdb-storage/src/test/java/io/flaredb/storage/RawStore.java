@@ -29,7 +29,7 @@ public final class RawStore {
                         RocksStore.open(directory, StorageOptions.defaults(), new RowCache(0));
                 WriteBatch batch = new WriteBatch()) {
             if (database.missingFamilies().contains(family)) {
-                database.createFamily(family);
+                database.createFamilies(List.of(family));
             }
             batch.put(database.handle(family), key.unsafeArray(), value);
             database.write(batch);

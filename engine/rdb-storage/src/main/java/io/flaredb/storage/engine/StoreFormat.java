@@ -8,6 +8,7 @@ import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Set;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
@@ -69,9 +70,7 @@ final class StoreFormat {
                     null);
         }
         try (WriteBatch batch = new WriteBatch()) {
-            for (ColumnFamily family : store.missingFamilies()) {
-                store.createFamily(family);
-            }
+            store.createFamilies(List.copyOf(store.missingFamilies()));
             batch.put(
                     store.handle(ColumnFamily.RAFT_STATE),
                     StateKey.FORMAT.encode(),

@@ -202,12 +202,16 @@ public final class RocksStore implements AutoCloseable {
         return missing;
     }
 
-    /** Creates a missing column family, durably on return. Call it before any write. */
-    public void createFamily(ColumnFamily family) throws RocksDBException {
-        handles.put(
-                family,
-                rocks.createColumnFamily(
-                        new ColumnFamilyDescriptor(family.nameBytes(), rocksOptions.family())));
+    /**
+     * Creates missing column families, durably on return. Call it before any write. RocksDB
+     * rewrites and verifies its options file once per call.
+     */
+    public void createFamilies(List<ColumnFamily> families) throws RocksDBException {
+        List<byte[]> names = families.stream().map(ColumnFamily::nameBytes).toList();
+        List<ColumnFamilyHandle> created = rocks.createColumnFamilies(rocksOptions.family(), names);
+        for (int i = 0; i < families.size(); i++) {
+            handles.put(families.get(i), created.get(i));
+        }
     }
 
     public ColumnFamilyHandle handle(ColumnFamily family) {

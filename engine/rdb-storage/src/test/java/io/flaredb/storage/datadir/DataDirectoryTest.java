@@ -147,7 +147,7 @@ final class DataDirectoryTest {
     void completesCreationInterruptedBetweenColumnFamilies() throws Exception {
         try (DataDirectory directory = DataDirectory.lock(dir);
                 RocksStore database = RocksStore.open(directory, OPTIONS, new RowCache(0))) {
-            database.createFamily(ColumnFamily.CAS);
+            database.createFamilies(List.of(ColumnFamily.CAS));
         }
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             EngineFixture.write(
