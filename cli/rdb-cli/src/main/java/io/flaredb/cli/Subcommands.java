@@ -90,13 +90,17 @@ final class Subcommands {
      */
     static CommandLine attachTo(FlaredbCommand root, String... args) {
         CommandLine line = new CommandLine(root);
-        String word = firstWord(line.getCommandSpec(), args);
+        boolean isHelpOfCommand = args.length > 1 && args[0].equals("help");
+        String word = isHelpOfCommand ? args[1] : firstWord(line.getCommandSpec(), args);
         List<Class<?>> requested =
                 ALL.stream()
                         .filter(command -> command.getAnnotation(Command.class).name().equals(word))
                         .filter(command -> !NEED_ALL_COMMANDS.contains(command))
                         .toList();
         (requested.isEmpty() ? ALL : requested).forEach(line::addSubcommand);
+        if (isHelpOfCommand && !requested.isEmpty()) {
+            line.addSubcommand(HelpCommand.class);
+        }
         CommandLine config = line.getSubcommands().get("config");
         if (config != null) { // ConfigCommand cannot list these without a cycle between packages
             config.addSubcommand(new ServerConfigCommand.Check());

@@ -6,6 +6,7 @@ import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.StdoutWriter;
 import java.util.Map;
 import java.util.Set;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -29,13 +30,19 @@ class SubcommandsTest {
                 "",
                 "--pd",
                 "--help raw",
-                "help raw",
+                "help",
+                "help rwa",
                 "completion",
                 "rwa get k",
                 "--what raw"
             })
     void registersAllCommandsWhenTheOutputMayListThem(String words) {
         assertThat(registered(words)).contains("dev", "raw", "cas", "help");
+    }
+
+    @Test
+    void registersOnlyTheCommandWhoseHelpIsRequested() {
+        assertThat(registered("help raw put")).containsExactly("raw", "help");
     }
 
     private static Set<String> registered(String words) {
