@@ -9,7 +9,7 @@
   </parent>
 
   <artifactId>rdb-testlog</artifactId>
-  <description>Sends the output of all tests to files, and shows it for failures.</description>
+  <description>Configures every test JVM: output to files, the summary and the poll interval of waits.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.testlog</flaredb.module.name>
@@ -21,6 +21,10 @@
     <dependency>
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-launcher</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.awaitility</groupId>
+      <artifactId>awaitility</artifactId>
     </dependency>
   </dependencies>
 </project>

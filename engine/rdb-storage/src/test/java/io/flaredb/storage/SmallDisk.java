@@ -26,7 +26,7 @@ public final class SmallDisk implements AutoCloseable {
         Files.createDirectories(mountPoint);
         if (run("mount", "-t", "tmpfs", "-o", "size=" + mebibytes + "m", "tmpfs", mountPoint)
                 != 0) {
-            String missing = "no permission to mount a tmpfs";
+            String missing = "requires permission to mount a tmpfs";
             if (Boolean.getBoolean("flaredb.it.strict")) {
                 fail(missing);
             }

@@ -2,7 +2,9 @@ package io.flaredb.it;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.abort;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
+import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass;
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
 
 import io.flaredb.testlog.TestOutputListener;
@@ -10,8 +12,10 @@ import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
+import org.junit.platform.engine.DiscoverySelector;
 import org.junit.platform.launcher.core.LauncherConfig;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
 import org.junit.platform.launcher.core.LauncherFactory;
@@ -31,11 +35,44 @@ class TestOutputTest {
         }
 
         @Test
+        void lacksAProgram() {
+            abort("requires gcc");
+        }
+
+        @Test
         void fails() {
             System.out.println("seed 42");
             IntStream.range(0, 1_000).forEach(i -> System.err.println("line " + i));
             assertThat(runningSample).isFalse();
         }
+    }
+
+    /** A class that is skipped before any of its tests starts. */
+    static class SkippedSample {
+        @BeforeAll
+        static void start() {
+            abort("requires a browser");
+        }
+
+        @Test
+        void first() {}
+
+        @Test
+        void second() {}
+    }
+
+    @Test
+    void summaryCountsASkippedTestAndNamesWhatItLacks() {
+        assertThat(consoleOf("lacksAProgram"))
+                .contains("Tests run: 0, Failures: 0, Skipped: 1")
+                .contains("skipped Sample.lacksAProgram: requires gcc");
+    }
+
+    @Test
+    void summaryCountsEveryTestOfASkippedClass() {
+        assertThat(consoleOf(selectClass(SkippedSample.class)))
+                .contains("Tests run: 0, Failures: 0, Skipped: 2")
+                .contains("first: requires a browser", "second: requires a browser");
     }
 
     @Test
@@ -57,6 +94,10 @@ class TestOutputTest {
     }
 
     private static String consoleOf(String method) {
+        return consoleOf(selectMethod(Sample.class, method));
+    }
+
+    private static String consoleOf(DiscoverySelector tests) {
         assumeFalse(Boolean.getBoolean("flaredb.test.console"), "the listener is turned off");
         runningSample = true;
         ByteArrayOutputStream console = new ByteArrayOutputStream();
@@ -68,9 +109,7 @@ class TestOutputTest {
                                     .enableTestExecutionListenerAutoRegistration(false)
                                     .build())
                     .execute(
-                            LauncherDiscoveryRequestBuilder.request()
-                                    .selectors(selectMethod(Sample.class, method))
-                                    .build(),
+                            LauncherDiscoveryRequestBuilder.request().selectors(tests).build(),
                             new TestOutputListener());
         } finally {
             System.setOut(original);

@@ -1,6 +1,7 @@
 package io.flaredb.testlog;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import java.io.BufferedReader;
 import java.io.FileOutputStream;
@@ -18,6 +19,7 @@ import java.util.Map;
 import java.util.Timer;
 import java.util.TimerTask;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
@@ -25,6 +27,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.support.descriptor.ClassSource;
+import org.junit.platform.engine.support.descriptor.MethodSource;
 import org.junit.platform.launcher.TestExecutionListener;
 import org.junit.platform.launcher.TestIdentifier;
 import org.junit.platform.launcher.TestPlan;
@@ -32,7 +35,8 @@ import org.junit.platform.launcher.TestPlan;
 /**
  * Sends standard output and standard error to {@code target/test-output/CLASS.log}, and prints an
  * excerpt when a test fails. {@code -Dflaredb.test.console} disables this. Surefire's own
- * redirection never shows the files, and CI keeps only the console.
+ * redirection never shows the files, and CI keeps only the console. A summary counts the tests, and
+ * gives the reason for each skipped one.
  *
  * <p>Test classes run concurrently. A thread's output belongs to the class that started the thread.
  * A pooled thread can outlive that class, and then writes to all running classes.
@@ -48,12 +52,15 @@ public final class TestOutputListener implements TestExecutionListener {
     private final Map<String, ClassLog> running = new ConcurrentHashMap<>(); // by unique ID
     private final AtomicInteger tests = new AtomicInteger();
     private final AtomicInteger failures = new AtomicInteger();
+    private final Map<String, String> skipped = new ConcurrentSkipListMap<>(); // by unique ID
     private final Timer watchdog = new Timer("test-watchdog", true);
+    private volatile @Nullable TestPlan plan;
     private volatile PrintStream console = System.out;
     private volatile PrintStream errors = System.err;
 
     @Override
     public void testPlanExecutionStarted(TestPlan plan) {
+        this.plan = plan;
         console = System.out; // Surefire has replaced it by now
         errors = System.err;
         if (enabled) {
@@ -76,9 +83,35 @@ public final class TestOutputListener implements TestExecutionListener {
         }
     }
 
+    /**
+     * Records a test, or all tests of a class. A parameterized test that never started counts once.
+     */
+    @Override
+    public void executionSkipped(TestIdentifier test, String reason) {
+        if (test.getSource().orElse(null) instanceof MethodSource method) {
+            skipped.put(
+                    test.getUniqueId(),
+                    "%s.%s: %s"
+                            .formatted(
+                                    method.getJavaClass().getSimpleName(),
+                                    method.getMethodName(),
+                                    reason.replaceFirst("^Assumption failed: ", "")
+                                            .replaceAll("\\s+", " ")
+                                            .strip()));
+        } else {
+            requireNonNull(plan)
+                    .getChildren(test)
+                    .forEach(child -> executionSkipped(child, reason));
+        }
+    }
+
     @Override
     public void executionFinished(TestIdentifier test, TestExecutionResult result) {
-        if (test.isTest()) {
+        if (result.getStatus() == TestExecutionResult.Status.ABORTED) {
+            executionSkipped(
+                    test,
+                    result.getThrowable().map(Throwable::getMessage).orElse("no reason given"));
+        } else if (test.isTest()) {
             tests.incrementAndGet();
         }
         ClassLog log = logOf(test);
@@ -98,13 +131,17 @@ public final class TestOutputListener implements TestExecutionListener {
     public void testPlanExecutionFinished(TestPlan plan) {
         System.setOut(console);
         System.setErr(errors);
-        if (tests.get() > 0) {
-            console.println(
-                    "%s: Tests run: %d, Failures: %d"
-                            .formatted(
-                                    Path.of("").toAbsolutePath().getFileName(),
-                                    tests.get(),
-                                    failures.get()));
+        if (tests.get() + failures.get() + skipped.size() > 0) {
+            StringBuilder summary =
+                    new StringBuilder(
+                            "%s: Tests run: %d, Failures: %d, Skipped: %d"
+                                    .formatted(
+                                            Path.of("").toAbsolutePath().getFileName(),
+                                            tests.get(),
+                                            failures.get(),
+                                            skipped.size()));
+            skipped.values().forEach(line -> summary.append("\n  skipped ").append(line));
+            console.println(summary);
         }
     }
 

@@ -1,4 +1,4 @@
-/** Keeps the output of passing tests off the console. Thread-safe. */
+/** Listeners that JUnit loads into every test JVM. Thread-safe. */
 @NullMarked
 package io.flaredb.testlog;
 

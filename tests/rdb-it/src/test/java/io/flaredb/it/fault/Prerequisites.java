@@ -30,6 +30,6 @@ public final class Prerequisites {
         if (Boolean.getBoolean("flaredb.it.strict")) {
             fail("requires " + prerequisite);
         }
-        abort("skipped: requires " + prerequisite);
+        abort("requires " + prerequisite);
     }
 }
