@@ -76,12 +76,13 @@
     <!-- Disables warnings about patterns that the code uses deliberately; see docs/decisions. -->
     <errorprone.off>-Xep:FutureReturnValueIgnored:OFF -Xep:ReferenceEquality:OFF -Xep:EnumOrdinal:OFF -Xep:ArrayRecordComponent:OFF -Xep:AddressSelection:OFF -Xep:StringSplitter:OFF</errorprone.off>
 
-    <!-- Static analysis, which takes about half of the compile time. bin/flaredb sets this property to
-         empty when it builds FlareDB only to run it. -->
-    <flaredb.checks>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.checks>
+    <flaredb.analysis>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.analysis>
 
-    <!-- Only -Pquick and -Pfull analyze the tests. An empty value would select flaredb.checks. -->
+    <!-- Static analysis doubles the compile time, so only the profiles ci, quick and full enable it.
+         For the tests, an empty value would select flaredb.checks. -->
+    <flaredb.checks />
     <flaredb.test.checks>-g</flaredb.test.checks>
+    <flaredb.format.phase>none</flaredb.format.phase>
 
     <!-- Only -Pdist and -Pfull build the release archive. -->
     <flaredb.dist.skip>true</flaredb.dist.skip>
@@ -90,13 +91,13 @@
     <flaredb.jvm.flags>--enable-native-access=ALL-UNNAMED</flaredb.jvm.flags>
     <!-- Test JVMs are too short-lived to benefit from the C2 compiler. Disabling it saves a quarter of
          their CPU time. .mvn/jvm.config does the same for Maven, which halves the CPU time of
-         compilation. -->
-    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx1g --sun-misc-unsafe-memory-access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
+         compilation. The code cache and the metaspace are large enough to cause no collections. -->
+    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms1g -Xmx1g -XX:ReservedCodeCacheSize=240m -XX:MetaspaceSize=256m -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages --sun-misc-unsafe-memory-access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
     <!-- The number of test classes that run concurrently, each on one thread. Many tests mostly wait
          for elections and timeouts. -->
-    <flaredb.test.classes>3</flaredb.test.classes>
-    <!-- Whole-process tests with these JUnit tags run only with -Pfull. -->
-    <flaredb.it.excludedTags>full</flaredb.it.excludedTags>
+    <flaredb.test.classes>4</flaredb.test.classes>
+    <!-- Tests with these JUnit tags run only with -Pci or -Pfull; see CONTRIBUTING.md. -->
+    <flaredb.it.excludedTags>ci,full</flaredb.it.excludedTags>
     <flaredb.test.parameters>
       junit.jupiter.execution.parallel.enabled = true
       junit.jupiter.execution.parallel.mode.default = same_thread
@@ -568,6 +569,8 @@
                    these flags. The forked JVM is too short-lived to benefit from the C2 compiler. -->
               <arg>-J-XX:TieredStopAtLevel=1</arg>
               <arg>-J-XX:+UseSerialGC</arg>
+              <arg>-J-XX:NewSize=256m</arg>
+              <arg>-J-XX:MetaspaceSize=128m</arg>
               <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED</arg>
               <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.file=ALL-UNNAMED</arg>
               <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.main=ALL-UNNAMED</arg>
@@ -613,14 +616,23 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-toolchains-plugin</artifactId>
         <version>3.3.0</version>
+        <configuration>
+          <version>[25,)</version>
+        </configuration>
         <executions>
           <execution>
+            <!-- The plugin's error has no configurable message, but Maven prints this ID with it. -->
+            <id>FlareDB requires JDK 25 or newer. If none is found, install one and set JAVA_HOME to its home directory</id>
+            <inherited>false</inherited>
             <goals>
               <goal>select-jdk-toolchain</goal>
             </goals>
-            <configuration>
-              <version>[25,)</version>
-            </configuration>
+          </execution>
+          <execution>
+            <id>requires-jdk-25</id>
+            <goals>
+              <goal>select-jdk-toolchain</goal>
+            </goals>
           </execution>
         </executions>
       </plugin>
@@ -695,11 +707,66 @@
       </dependencies>
     </profile>
     <profile>
+      <!-- The build of bin/flaredb: downloads and runs no plugin that only checks the code. -->
+      <id>launcher</id>
+      <properties>
+        <maven.test.skip>true</maven.test.skip>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-enforcer-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>default</id>
+                <phase>none</phase>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-surefire-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>default-test</id>
+                <phase>none</phase>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <configuration>
+              <annotationProcessorPaths combine.self="override" />
+            </configuration>
+            <executions>
+              <execution>
+                <id>default-testCompile</id>
+                <phase>none</phase>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- The tier of .ci/run: adds static analysis, the tests with the tag "ci", and tools/compare. -->
+      <id>ci</id>
+      <properties>
+        <flaredb.it.excludedTags>full</flaredb.it.excludedTags>
+        <flaredb.format.phase>verify</flaredb.format.phase>
+        <flaredb.checks>${flaredb.analysis}</flaredb.checks>
+      </properties>
+      <modules>
+        <module>tools/compare</module>
+      </modules>
+    </profile>
+    <profile>
       <!-- The check before a commit; see CONTRIBUTING.md. -->
       <id>quick</id>
       <properties>
         <test>ArchitectureTest,SourceTreeTest,ConfigReferenceTest,EmbeddedContractTest,RemoteContractTest,io/flaredb/bytes/**/*Test,io/flaredb/kv/**/*Test</test>
+        <flaredb.it.excludedTags>full</flaredb.it.excludedTags>
         <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
+        <flaredb.checks>${flaredb.analysis}</flaredb.checks>
         <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
       </properties>
       <build>
@@ -727,6 +794,8 @@
       <id>full</id>
       <properties>
         <flaredb.it.excludedTags>none</flaredb.it.excludedTags>
+        <flaredb.format.phase>verify</flaredb.format.phase>
+        <flaredb.checks>${flaredb.analysis}</flaredb.checks>
         <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
         <flaredb.dist.skip>false</flaredb.dist.skip>
       </properties>
@@ -760,7 +829,7 @@
                 <goals>
                   <goal>check</goal>
                 </goals>
-                <phase>verify</phase>
+                <phase>${flaredb.format.phase}</phase>
               </execution>
             </executions>
           </plugin>

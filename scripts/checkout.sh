@@ -28,7 +28,8 @@ cannot_build() {
 
 # Stops the build after a signal and exits with status $1.
 interrupted() {
-    kill "$build" 2>/dev/null
+    # shellcheck disable=SC2046
+    kill $(jobs -p) 2>/dev/null # the first process of the pipeline is Maven
     wait "$build" 2>/dev/null
     discard_build
     trap - INT
@@ -42,12 +43,27 @@ discard_build() {
     : >"$lock"
 }
 
+# Reduces Maven's output to one line per module, and its errors.
+show_progress() {
+    local line module='Building ([^ ]+) .*(\[[0-9]+/[0-9]+\])'
+    SECONDS=0
+    while IFS= read -r line; do
+        if [[ $line =~ $module ]]; then
+            printf 'flaredb: %3d s %7s %s\n' $SECONDS "${BASH_REMATCH[2]}" "${BASH_REMATCH[1]}"
+        elif [[ $line == *INFO*'(aot-cache)'* ]]; then
+            printf 'flaredb: %3d s %7s %s\n' $SECONDS '' 'the startup cache'
+        elif [[ $line != *'[INFO]'* ]]; then
+            printf '%s\n' "$line"
+        fi
+    done
+}
+
 # Runs Maven without tests and static checks. The caller holds the lock.
 run_build() {
     if [ -f "$jar" ]; then
         echo "flaredb: the sources have changed, rebuilding $root" >&2
     else
-        echo "flaredb: building $root (about a minute)" >&2
+        echo "flaredb: building $root; the first build also downloads its libraries" >&2
     fi
     echo building >&9
     # Maven would overwrite these files in place. A running server keeps reading a deleted file, but
@@ -55,12 +71,15 @@ run_build() {
     rm -rf "$jar" "${target:?}/lib" "$target/flaredb.aot"
     # Maven inherits the lock, so no second build can start if this script is killed. It must not
     # consume the command's standard input.
-    (maven "$root" -Dmaven.test.skip=true -Dflaredb.checks= -pl :rdb-cli -am package) </dev/null >&2 &
+    set -o pipefail
+    (maven "$root" '-Plauncher,!format,!test-output' -pl :rdb-cli -am package \
+        -Dorg.slf4j.simpleLogger.log.org.apache.maven.cli.event=info) </dev/null | show_progress >&2 9>&- &
     build=$!
     trap 'interrupted 130' INT
     trap 'interrupted 143' TERM HUP
     wait "$build" || { discard_build && fail "the build failed; see the output above"; }
     trap - INT TERM HUP
+    set +o pipefail
     [ -f "$jar" ] || fail "the build did not produce $jar"
 }
 

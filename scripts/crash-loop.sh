@@ -49,7 +49,7 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 find_java || exit 2
 # Builds the jar under test without running the other modules' tests.
 maven . -pl :rdb-it -am verify \
-    -Dtest=NoUnitTests -Dit.test=CrashLoopIT \
+    -Dtest=NoUnitTests -Dit.test=CrashLoopIT -Dflaredb.it.excludedTags=none \
     -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false \
     -Dflaredb.it.javaOptions= -Dflaredb.test.console \
     -Dflaredb.it.strict=true \

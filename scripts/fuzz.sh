@@ -59,7 +59,7 @@ output=${output:-$module/target/fuzz}
 classpath=${FLAREDB_FUZZ_CLASSPATH:-}
 if [ -z "$classpath" ]; then
     (maven . -Pfuzz -pl :rdb-fuzz -am package dependency:build-classpath \
-        -Dmdep.outputFile=target/fuzz.classpath -DskipTests -Dflaredb.checks=) >&2 || exit 3
+        -Dmdep.outputFile=target/fuzz.classpath -DskipTests) >&2 || exit 3
     classpath=$module/target/test-classes:$(cat "$module/target/fuzz.classpath")
 fi
 java=("$java_home/bin/java" -ea -Xmx1g -XX:+UseSerialGC -XX:-OmitStackTraceInFastThrow

@@ -5,10 +5,6 @@
 
 readonly MIN_JAVA_VERSION=25
 
-# The minimum Java version for Maven itself: .mvn/jvm.config uses module options, and the plugins
-# require Java 17.
-readonly MIN_MAVEN_JAVA_VERSION=17
-
 # Prints the major version of the Java installation in directory $1, or nothing if there is none.
 # Reads the release file, which is faster than starting a JVM.
 java_version_in() {
@@ -88,18 +84,19 @@ find_java() {
 # Replaces the current shell with Maven, run in directory $1 with the remaining arguments. Call it
 # in a subshell, after find_java.
 maven() {
-    local maven_java_home=${JAVA_HOME:-} version
+    local default_home=${JAVA_HOME:-} certificates
     cd "$1" || exit
     shift
-    # Maven keeps its default JVM if that is recent enough, because that JVM is configured for the
-    # local network. The build finds the JDK for compilation through this variable.
-    export JAVA_FLAREDB_HOME=$java_home
-    if [ -z "$maven_java_home" ] || [ ! -x "$maven_java_home/bin/java" ]; then
-        unset JAVA_HOME
-        maven_java_home=$(home_of "$(command -v java)") || maven_java_home=
-    fi
-    version=$(java_version_in "$maven_java_home")
-    [ "${version:-0}" -ge "$MIN_MAVEN_JAVA_VERSION" ] || export JAVA_HOME=$java_home
+    # On the JDK that compiles, Maven needs no javac process per module. It keeps the certificates
+    # of its default JVM, which is the one that is configured for the local network.
+    [ -x "$default_home/bin/java" ] || default_home=$(home_of "$(command -v java)") || default_home=
+    certificates=$default_home/lib/security/jssecacerts
+    [ -r "$certificates" ] || certificates=$default_home/lib/security/cacerts
+    case $certificates,${JAVA_TOOL_OPTIONS:-}${JDK_JAVA_OPTIONS:-} in
+        *' '*cacerts,* | *trustStore*) ;; # mvn splits MAVEN_OPTS at spaces
+        *) [ ! -r "$certificates" ] || export MAVEN_OPTS="-Djavax.net.ssl.trustStore=$certificates ${MAVEN_OPTS:-}" ;;
+    esac
+    export JAVA_HOME=$java_home
     # .mvn/jvm.config would print the compiler's warnings despite -q.
     exec mvn -q -B -Dstyle.color=never -Dorg.slf4j.simpleLogger.log.org.apache.maven.plugin.compiler=error "$@"
 }

@@ -81,7 +81,7 @@
             </goals>
             <configuration>
               <groups>lincheck</groups>
-              <excludedGroups combine.self="override" />
+              <excludedGroups>${flaredb.it.excludedTags}</excludedGroups>
               <properties combine.self="override" /> <!-- one class at a time -->
               <includes>
                 <include>**/*LincheckTest.java</include>

@@ -32,7 +32,7 @@
     <flaredb.it.strict>false</flaredb.it.strict>
     <!-- Test servers run for only seconds, so the C2 compiler would waste CPU time. The other flags
          reduce startup time by a tenth. The scripts for long runs use the production flags. -->
-    <flaredb.it.javaOptions>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0</flaredb.it.javaOptions>
+    <flaredb.it.javaOptions>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0 -XX:MetaspaceSize=128m -XX:Tier3InvocationThreshold=1000 -XX:Tier3MinInvocationThreshold=500</flaredb.it.javaOptions>
   </properties>
 
   <dependencies>
@@ -321,6 +321,25 @@
   </build>
 
   <profiles>
+    <profile>
+      <id>ci</id>
+      <dependencies>
+        <dependency>
+          <!-- Only orders the build: BenchIT runs this module's jar. -->
+          <groupId>io.flaredb</groupId>
+          <artifactId>rdb-compare</artifactId>
+          <version>${project.version}</version>
+          <type>pom</type>
+          <scope>test</scope>
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+      </dependencies>
+    </profile>
     <profile>
       <id>full</id>
       <dependencies>

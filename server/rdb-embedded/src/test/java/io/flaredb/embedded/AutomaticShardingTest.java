@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Tests that real stores and a real placement driver respect protected prefixes when they split
  * regions.
  */
-@Tag("full")
+@Tag("ci")
 final class AutomaticShardingTest {
     private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Duration DEADLINE = Duration.ofMinutes(3);
@@ -63,7 +63,7 @@ final class AutomaticShardingTest {
 
     private void startStore(String name) {
         StoreOptions options =
-                StoreOptions.defaults()
+                LocalCluster.DEFAULTS
                         .withHeartbeatInterval(Duration.ofMillis(300))
                         .withInitialRegions(new InitialRegions(3, List.of()));
         stores.add(

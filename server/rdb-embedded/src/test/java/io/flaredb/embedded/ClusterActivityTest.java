@@ -27,7 +27,7 @@ class ClusterActivityTest {
     private static final Bytes D = Bytes.utf8("d");
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final StoreOptions OPTIONS =
-            StoreOptions.defaults()
+            LocalCluster.DEFAULTS
                     .withHeartbeatInterval(Duration.ofMillis(200))
                     .withInitialRegions(new InitialRegions(1, List.of(B, C, D)));
 

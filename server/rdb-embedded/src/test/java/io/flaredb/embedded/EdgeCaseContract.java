@@ -206,6 +206,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void rejectsInvalidKeyInEveryOperation() {
         assertFails(
                 onKey(Bytes.EMPTY),
@@ -218,6 +219,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void rejectsOversizedValueInEveryOperation() {
         assertFails(
                 onValue(LONGEST_VALUE.next()),
@@ -229,6 +231,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
 
     @Test
     @SuppressWarnings("NullAway")
+    @SharesStore
     void rejectsNullArgumentsWithoutSideEffects() {
         assertFails(onKey(null), NullPointerException.class, null);
         assertFails(onValue(null), NullPointerException.class, null);
@@ -263,6 +266,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void acceptsAnyNonNegativeScanLimit() {
         db().raw().put(KEY, VALUE);
         db().cas().put(KEY, 0, VALUE);
@@ -278,6 +282,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void scanIncludesStartAndExcludesEnd() {
         List<Bytes> keys = List.of(KEY, OTHER, LONGEST_KEY);
         keys.forEach(key -> db().raw().put(key, VALUE));
@@ -305,6 +310,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void rejectsOversizedRangeBound() {
         Bytes tooLong = LONGEST_KEY.next().next();
         KeyRange from = new KeyRange(tooLong, Bytes.EMPTY);
@@ -320,6 +326,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void eachIteratorStartsNewScanAndThrowsWhenExhausted() {
         Iterable<KeyValue> entries = db().raw().scan(KeyRange.ALL);
         assertThat(entries).isEmpty();
@@ -333,6 +340,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void returnsUnmodifiableCollections() {
         db().raw().put(KEY, VALUE);
         assertThat(db().raw().scan(KeyRange.ALL, 1)).isUnmodifiable();
@@ -344,6 +352,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void enforcesBatchByteLimitExactly() {
         Map<Bytes, Bytes> largest = new LinkedHashMap<>();
         for (int i = 0; i < 4; i++) { // 16 MiB including the keys
@@ -380,6 +389,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void enforcesBatchEntryLimitExactly() {
         List<Bytes> keys =
                 IntStream.rangeClosed(0, 10_000)
@@ -410,6 +420,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void acceptsEmptyRawBatchAndRejectsEmptyCasBatch() {
         db().raw().batchPut(Map.of());
         assertThat(db().raw().batchGet(List.of())).isEmpty();
@@ -421,6 +432,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void rejectsCasBatchWithDuplicateKey() {
         assertFails(
                 List.of(batch(CasOperation.check(KEY, 0), CasOperation.swap(KEY, 0, VALUE))),

@@ -3,22 +3,21 @@ package io.flaredb.embedded;
 import io.flaredb.client.FlareDb;
 import java.nio.file.Path;
 import java.util.function.Consumer;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the API contract against an embedded store. */
+@SuppressWarnings("NullAway.Init") // start sets the fields
 class EmbeddedContractTest extends LifecycleContract {
-    @TempDir Path dataDir;
+    private Path dataDir;
     private FlareDb db;
 
-    @BeforeEach
-    void open() {
-        db = FlareDb.openEmbedded(dataDir, OPTIONS);
+    @Override
+    void start(Path dataDir) {
+        this.dataDir = dataDir;
+        reopen();
     }
 
-    @AfterEach
-    void close() {
+    @Override
+    void stop() {
         db.close();
     }
 
@@ -29,13 +28,13 @@ class EmbeddedContractTest extends LifecycleContract {
 
     @Override
     void restart(Consumer<Path> whileDown) {
-        close();
+        stop();
         whileDown.accept(dataDir.resolve("store"));
-        open();
+        reopen();
     }
 
     @Override
     void reopen() {
-        open();
+        db = FlareDb.openEmbedded(dataDir, OPTIONS);
     }
 }

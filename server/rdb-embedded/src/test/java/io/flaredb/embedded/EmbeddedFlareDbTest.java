@@ -16,7 +16,6 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Files;
@@ -147,7 +146,7 @@ class EmbeddedFlareDbTest {
     @Test
     void opensDirectoryWithSeveralRegions() {
         InitialRegions split = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
-        LocalCluster.start(dir, StoreOptions.defaults().withInitialRegions(split)).close();
+        LocalCluster.start(dir, LocalCluster.DEFAULTS.withInitialRegions(split)).close();
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         for (String letter : List.of("z", "a", "i", "b", "q")) {
             entries.put(Bytes.utf8(letter), VALUE);
@@ -194,7 +193,7 @@ class EmbeddedFlareDbTest {
     @Test
     void rejectsStoreThatDoesNotCoverAllKeys() {
         InitialRegions split = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
-        LocalCluster.start(dir, StoreOptions.defaults().withInitialRegions(split)).close();
+        LocalCluster.start(dir, LocalCluster.DEFAULTS.withInitialRegions(split)).close();
         for (String startKey : List.of("p", "h", "")) {
             removeRegionStartingAt(Bytes.utf8(startKey));
 
@@ -210,7 +209,7 @@ class EmbeddedFlareDbTest {
     /** Removes a region as if it had moved to another store. */
     private void removeRegionStartingAt(Bytes start) {
         try (StorageEngine store =
-                StorageEngine.open(dir.resolve("store"), StoreOptions.defaults().storage())) {
+                StorageEngine.open(dir.resolve("store"), LocalCluster.DEFAULTS.storage())) {
             store.regions()
                     .forEach((id, stored) -> {
                         Region region = RegionPeer.parse(id, stored);

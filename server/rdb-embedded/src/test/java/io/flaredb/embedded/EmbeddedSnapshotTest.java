@@ -7,7 +7,6 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.server.InitialRegions;
-import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -19,7 +18,7 @@ class EmbeddedSnapshotTest extends SnapshotContract {
         // Only a server can bootstrap several regions.
         LocalCluster.start(
                         dataDir,
-                        StoreOptions.defaults().withInitialRegions(new InitialRegions(1, SPLITS)))
+                        LocalCluster.DEFAULTS.withInitialRegions(new InitialRegions(1, SPLITS)))
                 .close();
         db = FlareDb.openEmbedded(dataDir, FlareDbOptions.defaults().withTimeout(DEADLINE));
     }

@@ -33,7 +33,7 @@ class EmbeddedSplitMergeTest extends SplitMergeContract {
     }
 
     @Test
-    @Tag("full")
+    @Tag("ci")
     void reopensAfterASplitAndAfterAMerge(@TempDir Path directory) {
         List<Consumer<FlareDb>> changes =
                 List.of(

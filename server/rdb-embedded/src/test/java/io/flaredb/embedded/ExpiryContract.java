@@ -46,9 +46,8 @@ import org.junit.jupiter.api.io.TempDir;
 @SuppressWarnings("NullAway.Init")
 abstract class ExpiryContract {
     static final StoreOptions STORE_OPTIONS =
-            StoreOptions.defaults()
-                    .withInitialRegions(
-                            new InitialRegions(1, List.of(Bytes.utf8("g"), Bytes.utf8("p"))));
+            LocalCluster.DEFAULTS.withInitialRegions(
+                    new InitialRegions(1, List.of(Bytes.utf8("g"), Bytes.utf8("p"))));
 
     private static final Duration DEADLINE = Duration.ofSeconds(60);
     private static final Duration HOUR = Duration.ofHours(1);

@@ -22,6 +22,10 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
+import java.io.IOException;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -35,11 +39,22 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInfo;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.TestMethodOrder;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the API behavior that embedded and remote clients have in common. */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 abstract class FlareDbContract {
     /** A timeout that is sufficient even on a loaded machine. */
     static final FlareDbOptions OPTIONS =
@@ -50,8 +65,50 @@ abstract class FlareDbContract {
     private static final Bytes OTHER = key("w");
 
     /**
-     * Returns the client under test. Its store is initially empty, and it is closed after the test.
+     * Marks a test that expects no particular versions and changes nothing but keys. These tests
+     * run first, on one store. Every other test gets a new store.
      */
+    @Order(1)
+    @Retention(RetentionPolicy.RUNTIME)
+    @interface SharesStore {}
+
+    private Path directory;
+    private boolean started;
+    private boolean shared;
+
+    @BeforeAll
+    void useDirectory(@TempDir Path directory) {
+        this.directory = directory;
+    }
+
+    @BeforeEach
+    void provideEmptyStore(TestInfo test) throws IOException {
+        boolean shares = test.getTestMethod().orElseThrow().isAnnotationPresent(SharesStore.class);
+        if (shared && shares) {
+            db().raw().deleteRange(KeyRange.ALL);
+            db().cas().deleteRange(KeyRange.ALL);
+            return;
+        }
+        stopIfStarted();
+        start(Files.createTempDirectory(directory, "data"));
+        started = true;
+        shared = shares;
+    }
+
+    @AfterAll
+    void stopIfStarted() {
+        if (started) {
+            started = false;
+            stop();
+        }
+    }
+
+    /** Starts a new store and its client. */
+    abstract void start(Path dataDir);
+
+    abstract void stop();
+
+    /** Returns the client under test. Its store is initially empty. */
     abstract FlareDb db();
 
     /**
@@ -79,6 +136,7 @@ abstract class FlareDbContract {
     private static final CasResult ABSENT = new CasResult.Conflict(0, Optional.empty());
 
     @Test
+    @SharesStore
     void putsGetsAndDeletesKey() {
         assertThat(db().raw().get(KEY)).isEmpty();
         db().raw().put(KEY, VALUE);
@@ -218,6 +276,7 @@ abstract class FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void enforcesCasBatchOperationLimitExactly() {
         List<CasOperation> operations =
                 IntStream.rangeClosed(0, 1_000)
@@ -317,6 +376,7 @@ abstract class FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void readsAndWritesLargeBatch() {
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         IntStream.range(0, 10_000).forEach(i -> entries.put(key("key" + i), key("value" + i)));
@@ -331,6 +391,7 @@ abstract class FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void readsResultThatExceedsOneResponse() {
         Bytes large = Bytes.wrap(new byte[3 * 1024 * 1024]);
         List<Bytes> keys = IntStream.range(0, 8).mapToObj(i -> key("large" + i)).toList();
@@ -367,6 +428,7 @@ abstract class FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void iteratesOverMoreThanOnePage() {
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         IntStream.range(0, 2_500).forEach(i -> entries.put(key("%05d".formatted(i)), VALUE));
@@ -385,6 +447,7 @@ abstract class FlareDbContract {
 
     @ParameterizedTest
     @ValueSource(ints = {0, -1, 262_145})
+    @SharesStore
     void rejectsTimestampCountOutOfRange(int count) {
         assertThatThrownBy(() -> db().tso().next(count))
                 .isInstanceOf(InvalidRequestException.class)
@@ -392,6 +455,7 @@ abstract class FlareDbContract {
     }
 
     @Test
+    @SharesStore
     void issuesUniqueTimestamps() throws Exception {
         ConcurrentSkipListSet<Long> seen = new ConcurrentSkipListSet<>();
         List<Thread> callers = new ArrayList<>();

@@ -101,7 +101,7 @@ class ForwardingTest {
 
     private static final List<String> KEYS = List.of("a", "b", "f", "g", "h", "p", "q", "z");
     private static final StoreOptions OPTIONS =
-            StoreOptions.defaults()
+            LocalCluster.DEFAULTS
                     .withInitialRegions(
                             new InitialRegions(1, List.of(Bytes.utf8("g"), Bytes.utf8("p"))))
                     .withReadLimits(
@@ -427,7 +427,7 @@ class ForwardingTest {
                         directory.resolve("gateway"),
                         HostAndPort.parse("127.0.0.1:0"),
                         List.of(HostAndPort.parse(lost.placementAddress())),
-                        StoreOptions.defaults(),
+                        LocalCluster.DEFAULTS,
                         _ -> {})) {
             lost.close();
             ManagedChannel toStore = channelTo(store.address().toString());

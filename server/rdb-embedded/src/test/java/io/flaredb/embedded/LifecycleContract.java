@@ -133,6 +133,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
+    @SharesStore
     void returnsConsecutiveTimestamps() {
         long first = db().tso().next();
         TimestampRange range = db().tso().async().next(3).join();
@@ -240,6 +241,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
      * A future never completes on the caller's stack, even if its result is available immediately.
      */
     @Test
+    @SharesStore
     void longChainOfDependentCallsDoesNotOverflowStack() {
         assertThat(timestampAfter(10_000).join()).isNotZero();
     }

@@ -5,11 +5,19 @@ import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.storage.StorageOptions;
 import java.nio.file.Path;
 import java.util.List;
 
 /** A real placement driver and a real store in this process, reached over gRPC. */
 final class LocalCluster implements AutoCloseable {
+    /**
+     * The default options, except for a small row cache: allocating 64 MiB takes longer than most
+     * tests.
+     */
+    static final StoreOptions DEFAULTS =
+            StoreOptions.defaults().withStorage(new StorageOptions(128 << 20, 1 << 20, 32 << 20));
+
     private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
 
     private final Path dataDir;
@@ -26,7 +34,7 @@ final class LocalCluster implements AutoCloseable {
 
     /** Starts both servers on free ports, with the directory layout of {@code flaredb dev}. */
     static LocalCluster start(Path dataDir) {
-        return start(dataDir, StoreOptions.defaults());
+        return start(dataDir, DEFAULTS);
     }
 
     static LocalCluster start(Path dataDir, StoreOptions options) {

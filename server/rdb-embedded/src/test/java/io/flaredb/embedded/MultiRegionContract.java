@@ -51,7 +51,7 @@ abstract class MultiRegionContract {
                     .toList();
 
     static final StoreOptions STORE_OPTIONS =
-            StoreOptions.defaults().withInitialRegions(new InitialRegions(1, SPLIT_KEYS));
+            LocalCluster.DEFAULTS.withInitialRegions(new InitialRegions(1, SPLIT_KEYS));
 
     /** Keys at, directly after and shortly before the boundaries. Regions "e" to "g" are empty. */
     private static final List<Bytes> KEYS =

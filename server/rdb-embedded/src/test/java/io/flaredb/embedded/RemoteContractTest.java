@@ -3,23 +3,22 @@ package io.flaredb.embedded;
 import io.flaredb.client.FlareDb;
 import java.nio.file.Path;
 import java.util.function.Consumer;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the API contract over gRPC. */
+@SuppressWarnings("NullAway.Init") // start sets the fields
 class RemoteContractTest extends LifecycleContract {
-    @TempDir Path dataDir;
+    private Path dataDir;
     private LocalCluster cluster;
     private FlareDb db;
 
-    @BeforeEach
-    void start() {
+    @Override
+    void start(Path dataDir) {
+        this.dataDir = dataDir;
         cluster = LocalCluster.start(dataDir);
         db = FlareDb.connect(cluster.placementAddress(), OPTIONS);
     }
 
-    @AfterEach
+    @Override
     void stop() {
         db.close();
         cluster.close();

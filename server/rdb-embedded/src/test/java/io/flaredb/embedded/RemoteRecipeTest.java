@@ -222,7 +222,7 @@ class RemoteRecipeTest extends RecipeContract {
         var meters = new SimpleMeterRegistry();
         List<Bytes> splits = IntStream.range(10, 30).mapToObj(i -> utf8("k" + i)).toList();
         StoreOptions options =
-                StoreOptions.defaults()
+                LocalCluster.DEFAULTS
                         .withInitialRegions(new InitialRegions(1, splits))
                         .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
         try (LocalCluster split = LocalCluster.start(directory, options)) {

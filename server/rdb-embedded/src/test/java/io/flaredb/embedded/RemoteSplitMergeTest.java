@@ -45,7 +45,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the split and merge contract with three replicas on four stores. */
-@Tag("full")
+@Tag("ci")
 @SuppressWarnings("NullAway.Init")
 class RemoteSplitMergeTest extends SplitMergeContract {
     private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
@@ -73,7 +73,7 @@ class RemoteSplitMergeTest extends SplitMergeContract {
 
     private CompletableFuture<StoreServer> startStore(int index) {
         StoreOptions options =
-                StoreOptions.defaults().withInitialRegions(new InitialRegions(3, List.of()));
+                LocalCluster.DEFAULTS.withInitialRegions(new InitialRegions(3, List.of()));
         return CompletableFuture.supplyAsync(
                 () ->
                         StoreServer.start(

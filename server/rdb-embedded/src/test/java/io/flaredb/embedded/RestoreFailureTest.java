@@ -23,7 +23,6 @@ import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.server.InitialRegions;
-import io.flaredb.server.StoreOptions;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.nio.file.Files;
@@ -59,8 +58,8 @@ class RestoreFailureTest {
         cluster =
                 LocalCluster.start(
                         root.resolve("data"),
-                        StoreOptions.defaults()
-                                .withInitialRegions(new InitialRegions(1, List.of(utf8("m")))));
+                        LocalCluster.DEFAULTS.withInitialRegions(
+                                new InitialRegions(1, List.of(utf8("m")))));
         FlareDbOptions options = FlareDbContract.OPTIONS;
         db = FlareDb.connect(cluster.placementAddress(), options);
         backend =

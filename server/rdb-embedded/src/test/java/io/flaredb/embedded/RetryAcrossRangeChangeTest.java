@@ -53,7 +53,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * A write is applied once if a split or a merge comes between its attempts. Each test starts with
  * one region.
  */
-@Tag("full")
+@Tag("ci")
 @Timeout(120)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")

@@ -104,7 +104,6 @@ abstract class SplitMergeContract {
     }
 
     @Test
-    @Tag("full")
     void readsWithOutdatedRoutesSkipNothing() {
         db.raw().batchPut(entries("", utf8("v")));
         List<Supplier<Iterable<?>>> reads =
@@ -147,7 +146,7 @@ abstract class SplitMergeContract {
     }
 
     @Test
-    @Tag("full")
+    @Tag("ci")
     void lockIsHandedOverAcrossARegionBoundary() throws Exception {
         Bytes name = utf8("lock");
         HeldLock first = db.recipes().lock(name, HOUR).acquire();
@@ -164,7 +163,7 @@ abstract class SplitMergeContract {
     }
 
     @Test
-    @Tag("full")
+    @Tag("ci")
     void mixedWorkloadHasNoFailureUnderContinuousSplitsAndMerges() {
         KEYS.forEach(key -> db.cas().put(key, utf8("0")));
         runUnderSplitsAndMerges(
@@ -180,7 +179,7 @@ abstract class SplitMergeContract {
     }
 
     @Test
-    @Tag("full")
+    @Tag("ci")
     void backupIsCompleteAndConsistentUnderContinuousSplitsAndMerges(@TempDir Path directory) {
         KEYS.forEach(key -> db.cas().put(key, utf8("0")));
         db.raw().batchPut(entries("", utf8("v")));

@@ -24,7 +24,6 @@ import io.flaredb.client.typed.TypedEntry;
 import io.flaredb.client.typed.TypedKv;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.server.InitialRegions;
-import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -67,9 +66,8 @@ abstract class TransactionContract {
         cluster =
                 LocalCluster.start(
                         dataDir,
-                        StoreOptions.defaults()
-                                .withInitialRegions(
-                                        new InitialRegions(1, List.of(utf8("h"), utf8("p")))));
+                        LocalCluster.DEFAULTS.withInitialRegions(
+                                new InitialRegions(1, List.of(utf8("h"), utf8("p")))));
         db = open(cluster, dataDir);
     }
 

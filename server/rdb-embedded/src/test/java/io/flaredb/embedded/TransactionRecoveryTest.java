@@ -86,7 +86,7 @@ class TransactionRecoveryTest {
 
     private StoreServer startStore(String name) {
         StoreOptions options =
-                StoreOptions.defaults()
+                LocalCluster.DEFAULTS
                         .withHeartbeatInterval(Duration.ofMillis(100))
                         .withInitialRegions(new InitialRegions(1, List.of(utf8("m"))));
         return StoreServer.start(

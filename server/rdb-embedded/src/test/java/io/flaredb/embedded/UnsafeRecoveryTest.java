@@ -60,7 +60,7 @@ final class UnsafeRecoveryTest {
     private final List<Throwable> failures = new CopyOnWriteArrayList<>();
     private final long sessionStartMillis = System.currentTimeMillis();
     private StoreOptions options =
-            StoreOptions.defaults()
+            LocalCluster.DEFAULTS
                     .withElectionTimeout(Duration.ofMillis(300))
                     .withHeartbeatInterval(Duration.ofMillis(100));
 

@@ -15,7 +15,6 @@ import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.watch.WatchLimits;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
@@ -207,7 +206,7 @@ class WatchAcrossRangeChangeTest {
         cluster =
                 LocalCluster.start(
                         dir,
-                        StoreOptions.defaults()
+                        LocalCluster.DEFAULTS
                                 .withWatchLimits(WatchLimits.DEFAULT.withHistoryBytes(64 << 10))
                                 .withEnvironment(
                                         ServerEnvironment.DEFAULT.withMeterRegistry(meters)));

@@ -48,8 +48,8 @@ import org.junit.jupiter.api.io.TempDir;
 @SuppressWarnings("NullAway.Init")
 abstract class WatchContract {
     static final StoreOptions STORE_OPTIONS =
-            StoreOptions.defaults()
-                    .withInitialRegions(new InitialRegions(1, List.of(utf8("g"), utf8("p"))));
+            LocalCluster.DEFAULTS.withInitialRegions(
+                    new InitialRegions(1, List.of(utf8("g"), utf8("p"))));
 
     private static final KeyRange RANGE = new KeyRange(utf8("b"), utf8("y"));
     private static final WatchOptions INITIAL = WatchOptions.DEFAULT.withInitialState();

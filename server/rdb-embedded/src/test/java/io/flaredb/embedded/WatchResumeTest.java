@@ -79,7 +79,7 @@ class WatchResumeTest {
     void followsLeaderChangesWithoutGapOrDuplicate() throws Exception {
         HostAndPort pd = startPd();
         StoreOptions options =
-                StoreOptions.defaults()
+                LocalCluster.DEFAULTS
                         .withHeartbeatInterval(Duration.ofMillis(100))
                         .withInitialRegions(new InitialRegions(3, List.of()));
         IntStream.range(0, 3)
@@ -201,7 +201,7 @@ class WatchResumeTest {
                                 directory.resolve("store"),
                                 new ServerAddress(ANY_PORT, ANY_PORT.withPort(relay.port())),
                                 List.of(pd),
-                                StoreOptions.defaults(),
+                                LocalCluster.DEFAULTS,
                                 List.of(),
                                 _ -> {}));
         relay.forwardTo(store.addresses().listen().port());
@@ -221,7 +221,7 @@ class WatchResumeTest {
                 own(
                         LocalCluster.start(
                                 directory,
-                                StoreOptions.defaults()
+                                LocalCluster.DEFAULTS
                                         .withWatchLimits(limits)
                                         .withEnvironment(
                                                 ServerEnvironment.DEFAULT.withMeterRegistry(

@@ -41,7 +41,7 @@ class StoreNodeTest {
             Peer.newBuilder().setId(9).setStoreId(FakePdClient.STORE_ID).build();
 
     private static final StoreOptions OPTIONS =
-            StoreOptions.defaults().withHeartbeatInterval(Duration.ofMillis(100));
+            TestStores.DEFAULTS.withHeartbeatInterval(Duration.ofMillis(100));
 
     @TempDir Path dataDir;
     private final FakePdClient pd = new FakePdClient();

@@ -10,6 +10,7 @@ import static java.util.stream.Collectors.mapping;
 import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.tngtech.archunit.ArchConfiguration;
 import com.tngtech.archunit.core.domain.Dependency;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
@@ -29,7 +30,9 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -37,6 +40,8 @@ import org.junit.jupiter.params.provider.CsvSource;
  * Enforces the dependencies between modules and packages. Each module is one package directly below
  * {@code io.flaredb}.
  */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS) // a static field would keep the large model alive
+@Tag("ci")
 class ArchitectureTest {
     private static final String ROOT = "io.flaredb.";
     private static final String CLIENT_INTERNAL = ROOT + "client.internal.";
@@ -45,10 +50,12 @@ class ArchitectureTest {
     private static final String SHADED = "shaded";
 
     @SuppressWarnings("NullAway.Init")
-    private static JavaClasses product;
+    private JavaClasses product;
 
     @BeforeAll
-    static void importClasses() {
+    void importClasses() {
+        // The rules need only the names of library classes.
+        ArchConfiguration.get().setResolveMissingDependenciesFromClassPath(false);
         product =
                 new ClassFileImporter()
                         .withImportOption(new DoNotIncludeTests())
@@ -312,7 +319,7 @@ class ArchitectureTest {
                 .containsExactlyInAnyOrder("client", "embedded", "etcd", "server");
     }
 
-    private static Stream<Dependency> usesOfClientInternals() {
+    private Stream<Dependency> usesOfClientInternals() {
         return product.stream()
                 .flatMap(type -> type.getDirectDependenciesFromSelf().stream())
                 .filter(use -> use.getTargetClass().getName().startsWith(CLIENT_INTERNAL));
@@ -381,7 +388,7 @@ class ArchitectureTest {
         return types;
     }
 
-    private static Stream<JavaClass> handWritten() {
+    private Stream<JavaClass> handWritten() {
         return product.stream()
                 .filter(type -> !type.getPackageName().matches("io.flaredb(.etcd)?.proto.*"));
     }

@@ -2,9 +2,13 @@ package io.flaredb.cli.kv;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -26,6 +30,7 @@ class RangeCommandsTest {
 
     @TempDir private static Path directory;
     private static InProcessDaemon dev;
+    private static FlareDb db;
 
     @BeforeAll
     static void startDev() {
@@ -36,20 +41,25 @@ class RangeCommandsTest {
                         "--pd-addr=127.0.0.1:0",
                         "--addr=127.0.0.1:0",
                         "--initial-regions=k/2,p");
+        db =
+                FlareDb.connect(
+                        dev.ready("pd"),
+                        FlareDbOptions.defaults().withTimeout(InProcessDaemon.DEADLINE));
     }
 
     @AfterAll
     static void stopDev() throws Exception {
+        db.close();
         assertThat(dev.stop()).isZero();
     }
 
     @BeforeEach
     void resetKeys() {
-        output("raw delete --all");
-        output("cas delete --all");
+        db.raw().deleteRange(KeyRange.ALL);
+        db.cas().deleteRange(KeyRange.ALL);
         for (String key : KEYS) {
-            output("raw put " + key + " r" + key);
-            output("cas put " + key + " c" + key + " --expect 0");
+            db.raw().put(Bytes.utf8(key), Bytes.utf8("r" + key));
+            db.cas().put(Bytes.utf8(key), Bytes.utf8("c" + key));
         }
     }
 

@@ -12,6 +12,7 @@ import org.junit.jupiter.api.Test;
  * {@link TimestampOracleRaceTest} covers raising the high-water mark.
  */
 @Tag("lincheck") // runs in a separate JVM; see pom.xml
+@Tag("ci")
 class TimestampOracleLincheckTest {
     private static final long FIRST_MILLIS = 5;
 

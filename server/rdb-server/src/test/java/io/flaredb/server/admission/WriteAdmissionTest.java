@@ -11,7 +11,6 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -30,7 +29,7 @@ class WriteAdmissionTest {
 
     @Test
     void finishesATransactionWhilePausedWritesFillTheBudget(@TempDir Path dataDir) {
-        try (StoreNode node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
+        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
                 WriteThrottle throttle =
                         new WriteThrottle(ServerEnvironment.DEFAULT.newMetricGroup())) {
             node.join(

@@ -19,7 +19,7 @@ import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.watch.WatchLimits;
 import java.nio.file.Path;
@@ -60,7 +60,7 @@ class ForwardedWatchTest {
     }
 
     private WatchResponse firstResponse(Consumer<WatchConsumer> afterFirstTick) {
-        try (StoreNode node = StoreNode.open(directory, StoreOptions.defaults(), _ -> {});
+        try (StoreNode node = StoreNode.open(directory, TestStores.DEFAULTS, _ -> {});
                 Timer timer = new Timer("timer")) {
             var cluster =
                     new FakeClusterClient(() -> node) {

@@ -34,7 +34,6 @@ import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RegionPeer;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -100,11 +99,10 @@ class SnapshotCoordinatorTest {
         node =
                 StoreNode.open(
                         dataDir,
-                        StoreOptions.defaults()
-                                .withEnvironment(
-                                        ServerEnvironment.DEFAULT
-                                                .withAccessControl(access)
-                                                .withMeterRegistry(meters)),
+                        TestStores.DEFAULTS.withEnvironment(
+                                ServerEnvironment.DEFAULT
+                                        .withAccessControl(access)
+                                        .withMeterRegistry(meters)),
                         _ -> {});
         node.join(new FakePdClient(), new Loopback(), "127.0.0.1:1");
         node.start();

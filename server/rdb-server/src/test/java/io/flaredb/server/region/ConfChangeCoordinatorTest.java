@@ -10,7 +10,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -22,9 +22,12 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** Tests adding a replica that never responds to the leader. */
 @Timeout(120)
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class ConfChangeCoordinatorTest {
     private static final long UNRESPONSIVE_STORE = 99;
     private static final Peer NEW =
@@ -54,7 +57,7 @@ class ConfChangeCoordinatorTest {
 
     @BeforeEach
     void start() {
-        node = StoreNode.open(dataDir, StoreOptions.defaults(), failure -> {});
+        node = StoreNode.open(dataDir, TestStores.DEFAULTS, failure -> {});
         node.join(new FakePdClient(), FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();

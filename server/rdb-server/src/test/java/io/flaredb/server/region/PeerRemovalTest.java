@@ -15,9 +15,12 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** Tests removing replicas from a region of three while one is down. */
 @Timeout(180)
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class PeerRemovalTest {
     @TempDir Path dir;
     private TestStores stores = new TestStores(Path.of("unused"));

@@ -32,7 +32,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-@Tag("full")
+@Tag("ci")
 class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     @BeforeEach
     void startThreeStores() {

@@ -41,7 +41,7 @@ import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -73,7 +73,7 @@ class KvOperationsTest {
     @BeforeEach
     void start() {
         ReadLimits limits = new ReadLimits(2, 100, 1 << 20, MAX_RESPONSE_BYTES, 1 << 20);
-        node = StoreNode.open(dataDir, StoreOptions.defaults().withReadLimits(limits), _ -> {});
+        node = StoreNode.open(dataDir, TestStores.DEFAULTS.withReadLimits(limits), _ -> {});
         node.join(
                 FakePdClient.ofRange(copyFromUtf8("b"), copyFromUtf8("m")),
                 FakeClusterClient.of(node),

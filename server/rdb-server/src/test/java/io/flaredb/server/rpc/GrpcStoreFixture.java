@@ -11,6 +11,7 @@ import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
@@ -27,7 +28,7 @@ final class GrpcStoreFixture implements AutoCloseable {
     private final ManagedChannel channel;
 
     GrpcStoreFixture(Path dataDir, ReadLimits limits, Consumer<Throwable> onFatal) {
-        this(dataDir, StoreOptions.defaults(), limits, onFatal);
+        this(dataDir, TestStores.DEFAULTS, limits, onFatal);
     }
 
     GrpcStoreFixture(

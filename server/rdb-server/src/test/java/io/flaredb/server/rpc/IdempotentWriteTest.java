@@ -22,6 +22,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.storage.RegionId;
 import io.grpc.StatusRuntimeException;
@@ -49,7 +50,7 @@ class IdempotentWriteTest {
     @BeforeEach
     void start() {
         StoreOptions options =
-                StoreOptions.defaults()
+                TestStores.DEFAULTS
                         .withHeartbeatInterval(Duration.ofMillis(100))
                         .withSessionTtl(Duration.ofSeconds(1));
         store =
@@ -129,7 +130,7 @@ class IdempotentWriteTest {
                 new GrpcStoreFixture(
                         otherDir,
                         laterKeys,
-                        StoreOptions.defaults(),
+                        TestStores.DEFAULTS,
                         ReadLimits.DEFAULT,
                         IdempotentWriteTest::rethrow)) {
             ResolveWriteRequest request =
@@ -197,7 +198,7 @@ class IdempotentWriteTest {
         store =
                 new GrpcStoreFixture(
                         otherDirectory,
-                        StoreOptions.defaults()
+                        TestStores.DEFAULTS
                                 .withHeartbeatInterval(Duration.ofMillis(100))
                                 .withSessionTtl(Duration.ofDays(1))
                                 .withEnvironment(ServerEnvironment.DEFAULT.withClock(clock)),

@@ -28,7 +28,7 @@ import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
@@ -61,11 +61,10 @@ class LeaseAccessTest {
         node =
                 StoreNode.open(
                         dataDir,
-                        StoreOptions.defaults()
-                                .withEnvironment(
-                                        ServerEnvironment.DEFAULT
-                                                .withAccessControl(access)
-                                                .withMeterRegistry(meters)),
+                        TestStores.DEFAULTS.withEnvironment(
+                                ServerEnvironment.DEFAULT
+                                        .withAccessControl(access)
+                                        .withMeterRegistry(meters)),
                         _ -> {});
         node.join(new FakePdClient(), FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();

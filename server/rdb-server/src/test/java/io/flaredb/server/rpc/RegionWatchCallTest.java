@@ -12,6 +12,7 @@ import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.watch.WatchLimits;
 import io.grpc.StatusException;
@@ -47,7 +48,7 @@ class RegionWatchCallTest {
                         Duration.ofHours(1),
                         Duration.ofMillis(200));
         StoreOptions options =
-                StoreOptions.defaults()
+                TestStores.DEFAULTS
                         .withWatchLimits(limits)
                         .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
         store = new GrpcStoreFixture(dir, options, ReadLimits.DEFAULT, _ -> {});

@@ -28,6 +28,7 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.RequestContext;
@@ -100,8 +101,8 @@ class RequestPathTest {
     @BeforeEach
     void start() {
         StoreOptions options =
-                StoreOptions.defaults()
-                        .withEnvironment(tls.withAccessControl(access).withMeterRegistry(meters));
+                TestStores.DEFAULTS.withEnvironment(
+                        tls.withAccessControl(access).withMeterRegistry(meters));
         store = new GrpcStoreFixture(dataDir, options, ReadLimits.DEFAULT, _ -> {});
         grantOnly(KEY, Permission.PERMISSION_READ, Permission.PERMISSION_WRITE);
     }

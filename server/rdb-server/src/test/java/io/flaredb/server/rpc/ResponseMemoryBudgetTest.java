@@ -7,7 +7,7 @@ import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterEach;
@@ -30,7 +30,7 @@ class ResponseMemoryBudgetTest {
 
     @BeforeEach
     void open() {
-        node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
+        node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
         slowStream = stream(slow);
         other = stream(new FakeCall<>());
     }

@@ -13,7 +13,6 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -42,7 +41,7 @@ class PreparerTest {
 
     @BeforeEach
     void start(@TempDir Path dataDir) {
-        node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
+        node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
         node.join(
                 FakePdClient.ofKeysFrom(ByteString.copyFromUtf8("a")),
                 FakeClusterClient.of(node),

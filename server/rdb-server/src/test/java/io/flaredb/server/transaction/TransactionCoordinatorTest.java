@@ -11,7 +11,6 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.admission.ReadPool;
@@ -55,7 +54,7 @@ class TransactionCoordinatorTest {
 
     @Test
     void hedgedRequestJoinsTheAttemptOnlyWhileItRuns(@TempDir Path dataDir) {
-        try (StoreNode node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
+        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
                 ReadPool reads = new ReadPool(ReadLimits.DEFAULT);
                 TransactionCoordinator coordinator =
                         new TransactionCoordinator(

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Kills the coordinator at each step of a transaction across three regions. */
-@Tag("full")
+@Tag("ci")
 class CoordinatorCrashIT {
     private static final List<String> KEYS = List.of("a", "m", "z");
 

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Tests that a cluster recovers from network partitions, and that the virtual network is isolated
  * from the host.
  */
+@Tag("ci")
 class NetworkPartitionIT {
     /** The scenarios consist of several steps, each of which may take up to the usual deadline. */
     private static final Duration SCENARIOS_DEADLINE = FlareProcess.DEADLINE.multipliedBy(5);
@@ -30,7 +31,6 @@ class NetworkPartitionIT {
     @TempDir Path directory;
 
     @Test
-    @Tag("full")
     void clusterRecoversFromPartitionsAndPacketLoss() {
         VirtualNetwork.missingPrerequisite().ifPresent(Prerequisites::skipOrFail);
         List<String> command = new ArrayList<>(VirtualNetwork.launcher());

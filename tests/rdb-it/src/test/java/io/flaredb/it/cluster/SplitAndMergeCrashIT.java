@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Stops stores at each step of a split and a merge, while clients write to both halves. */
-@Tag("full")
+@Tag("ci")
 class SplitAndMergeCrashIT {
     private static final Bytes SPLIT_KEY = Bytes.utf8("cas1");
     private static final Duration TIMEOUT = Duration.ofSeconds(3);

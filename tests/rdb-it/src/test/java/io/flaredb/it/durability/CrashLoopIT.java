@@ -19,6 +19,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -30,6 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * crashes, when and how, and each round prints these choices. The seed does not determine thread
  * scheduling.
  */
+@Tag("ci")
 class CrashLoopIT {
     private static final int KILLS = Integer.getInteger("flaredb.it.kills", 3);
     private static final int POWER_LOSSES = Integer.getInteger("flaredb.it.powerLosses", 2);

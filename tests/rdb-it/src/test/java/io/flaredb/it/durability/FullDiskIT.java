@@ -47,6 +47,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests servers and embedded stores on a disk that runs out of space. */
+@Tag("ci")
 class FullDiskIT {
     private static final int DISK_MEBIBYTES = 256;
     private static final int BYTES_LEFT = 1 << 20;

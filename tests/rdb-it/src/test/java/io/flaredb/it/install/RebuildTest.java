@@ -60,7 +60,9 @@ class RebuildTest {
                 "mvn",
                 """
                 echo build >>../builds
-                ! grep -q broken %1$s || exit 1
+                echo '[INFO] Building rdb-kv 0.1.0     [7/21]'
+                echo '[INFO] noise'
+                ! grep -q broken %1$s || { echo '[ERROR] cannot compile' && exit 1; }
                 mkdir -p cli/rdb-cli/target/lib
                 cat %1$s >cli/rdb-cli/target/lib/library.jar
                 cat %1$s >cli/rdb-cli/target/flaredb.jar
@@ -78,7 +80,9 @@ class RebuildTest {
         ProcessResult rebuilt = run();
 
         assertThat(rebuilt.stdout()).isEqualTo("later");
-        assertThat(rebuilt.stderr()).contains("the sources have changed");
+        assertThat(rebuilt.stderr())
+                .contains("the sources have changed", "[7/21] rdb-kv")
+                .doesNotContain("noise");
         assertThat(run().stderr()).isEmpty();
         assertThat(builds()).isEqualTo(2);
     }
@@ -132,6 +136,7 @@ class RebuildTest {
         for (int attempt = 0; attempt < 2; attempt++) {
             ProcessResult failed = run();
             assertThat(failed.exitCode()).isOne();
+            assertThat(failed.stderr()).contains("[ERROR] cannot compile");
             assertThat(failed.errorLine()).contains("the build failed");
         }
         write(SOURCE, "first");

@@ -211,7 +211,9 @@ public final class FlareProcess implements AutoCloseable {
     }
 
     private void signal(String name, String target) {
-        ProcessResult kill = start(List.of("kill", "-" + name, "--", target), Map.of()).awaitExit();
+        ProcessResult kill =
+                start(List.of("bash", "-c", "kill -%s -- %s".formatted(name, target)), Map.of())
+                        .awaitExit();
         if (kill.exitCode() != 0 && !exitsShortly()) {
             throw new IllegalStateException(
                     "cannot send SIG" + name + " to " + this + ": " + kill.stderr());

@@ -36,8 +36,11 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** The client needs the placement driver only for metadata that it has not cached. */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class PlacementDriverUnavailableTest extends SingleStoreFixture {
     @Test
     void reportsUnreachablePlacementDriver() {

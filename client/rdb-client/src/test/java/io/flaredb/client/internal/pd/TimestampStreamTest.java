@@ -30,7 +30,10 @@ import java.util.function.Function;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class TimestampStreamTest extends SingleStoreFixture {
     @Test
     void returnsIncreasingTimestamps() {

@@ -30,8 +30,11 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** Tests {@link OutcomeUnknownException#resolve} against a remote store. */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class ResolveTest extends SingleStoreFixture {
     private static final Step HANG = new Step.ApplyAndHang();
     private static final Step NEVER_ARRIVES = new Step.Fail(Status.UNAVAILABLE);

@@ -24,11 +24,14 @@ import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A write whose call fails is retried, rejected, or reported with an unknown outcome. */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class WriteOutcomeTest extends SingleStoreFixture {
     @Test
     void sendsWriteWhenStoreBecomesReachable() {

@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Test;
  * a full window.
  */
 @Tag("lincheck") // runs in a separate JVM; see pom.xml
+@Tag("ci")
 class ClientSessionLincheckTest {
     /**
      * The number of writes initially in flight. Only these are released, in any order and

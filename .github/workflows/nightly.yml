@@ -1,0 +1,49 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  full:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: debian:13 # see ci.yml
+      options: --privileged --init
+    steps:
+      - name: Install the programs that only the full tier needs
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update -q
+          apt-get install -y -q --no-install-recommends binutils ca-certificates curl git openjdk-25-jdk \
+              patroni postgresql prometheus promtool python3-etcd
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: kubernetes
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: kubernetes
+          create-args: kubernetes-server=1.34 kubernetes-client=1.34
+          init-shell: none
+      - name: Put Kubernetes on the path
+        run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/kube* /usr/local/bin/
+      - run: .ci/run -Pfull
+      - name: Run the torture test with a new seed
+        if: ${{ !cancelled() }}
+        run: scripts/torture.sh --seed "$GITHUB_RUN_ID" --minutes 20 --report target/torture
+      - name: Save the test output
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: test-output
+          path: |
+            **/target/test-output
+            **/target/*-reports
+            **/target/torture
