@@ -92,7 +92,7 @@
     <!-- Test JVMs are too short-lived to benefit from the C2 compiler. Disabling it saves a quarter of
          their CPU time. .mvn/jvm.config does the same for Maven, which halves the CPU time of
          compilation. The code cache and the metaspace are large enough to cause no collections. -->
-    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms1g -Xmx1g -XX:ReservedCodeCacheSize=240m -XX:MetaspaceSize=256m -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages --sun-misc-unsafe-memory-access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
+    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms1g -Xmx1g -XX:ReservedCodeCacheSize=240m -XX:MetaspaceSize=256m -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -Xlog:pagesize=off --sun-misc-unsafe-memory-access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
     <!-- The number of test classes that run concurrently, each on one thread. Many tests mostly wait
          for elections and timeouts. -->
     <flaredb.test.classes>4</flaredb.test.classes>
@@ -770,6 +770,8 @@
         <flaredb.test.checks>${flaredb.checks}</flaredb.test.checks>
       </properties>
       <build>
+        <!-- Maven would not analyze the classes that another build has already compiled. -->
+        <directory>${project.basedir}/target/quick</directory>
         <defaultGoal>spotless:check test</defaultGoal>
       </build>
     </profile>

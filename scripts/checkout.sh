@@ -47,7 +47,7 @@ discard_build() {
 show_progress() {
     local line module='Building ([^ ]+) .*(\[[0-9]+/[0-9]+\])'
     SECONDS=0
-    while IFS= read -r line; do
+    while IFS= read -r line || [ -n "$line" ]; do
         if [[ $line =~ $module ]]; then
             printf 'flaredb: %3d s %7s %s\n' $SECONDS "${BASH_REMATCH[2]}" "${BASH_REMATCH[1]}"
         elif [[ $line == *INFO*'(aot-cache)'* ]]; then

@@ -89,7 +89,7 @@ maven() {
     shift
     # On the JDK that compiles, Maven needs no javac process per module. It keeps the certificates
     # of its default JVM, which is the one that is configured for the local network.
-    [ -x "$default_home/bin/java" ] || default_home=$(home_of "$(command -v java)") || default_home=
+    [ -x "${default_home:-/nonexistent}/bin/java" ] || default_home=$(home_of "$(command -v java)") || default_home=
     certificates=$default_home/lib/security/jssecacerts
     [ -r "$certificates" ] || certificates=$default_home/lib/security/cacerts
     case $certificates,${JAVA_TOOL_OPTIONS:-}${JDK_JAVA_OPTIONS:-} in

@@ -55,11 +55,12 @@ class RebuildTest {
         }
         write("../jdk/release", "JAVA_VERSION=\"25\"\n");
         writeProgram("javac", "");
-        writeProgram("java", "while [ \"$1\" != -jar ]; do shift; done; cat \"$2\"");
+        writeProgram("java", "for last; do :; done; cat -- \"$last\"");
         writeProgram(
                 "mvn",
                 """
                 echo build >>../builds
+                echo "$JAVA_HOME $MAVEN_OPTS" >../environment
                 echo '[INFO] Building rdb-kv 0.1.0     [7/21]'
                 echo '[INFO] noise'
                 ! grep -q broken %1$s || { echo '[ERROR] cannot compile' && exit 1; }
@@ -100,6 +101,20 @@ class RebuildTest {
         run();
 
         assertThat(builds()).isEqualTo(2);
+    }
+
+    @Test
+    void runsMavenOnTheNewJdkWithTheCertificatesOfTheDefaultJvm() throws IOException {
+        Path certificates = write("../old/lib/security/cacerts", "").normalize();
+        writeProgram("java", "echo '    java.home = " + directory.resolve("old") + "'");
+        write(SOURCE, "later");
+
+        run();
+
+        assertThat(directory.resolve("environment"))
+                .content()
+                .startsWith(
+                        directory.resolve("jdk") + " -Djavax.net.ssl.trustStore=" + certificates);
     }
 
     @Test
@@ -181,7 +196,7 @@ class RebuildTest {
                         "FLAREDB_JAVA_HOME",
                         directory.resolve("jdk").toString(),
                         "JAVA_HOME",
-                        directory.resolve("jdk").toString(),
+                        "",
                         "PATH",
                         directory.resolve("jdk/bin") + ":" + System.getenv("PATH")));
     }
