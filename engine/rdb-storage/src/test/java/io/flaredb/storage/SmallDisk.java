@@ -24,9 +24,10 @@ public final class SmallDisk implements AutoCloseable {
 
     public static SmallDisk mount(Path mountPoint, int mebibytes) throws Exception {
         Files.createDirectories(mountPoint);
-        if (run("mount", "-t", "tmpfs", "-o", "size=" + mebibytes + "m", "tmpfs", mountPoint)
+        // Through env, a missing program is an exit code.
+        if (run("env", "mount", "-t", "tmpfs", "-o", "size=" + mebibytes + "m", "tmpfs", mountPoint)
                 != 0) {
-            String missing = "requires permission to mount a tmpfs";
+            String missing = "requires the mount command and permission to mount a tmpfs";
             if (Boolean.getBoolean("flaredb.it.strict")) {
                 fail(missing);
             }

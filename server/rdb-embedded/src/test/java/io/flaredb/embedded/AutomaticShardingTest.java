@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
@@ -23,15 +24,12 @@ import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Tests that real stores and a real placement driver respect protected prefixes when they split
- * regions.
+ * Tests that real stores and a real placement driver split and move regions without an operator.
  */
-@Tag("ci")
 final class AutomaticShardingTest {
     private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Duration DEADLINE = Duration.ofMinutes(3);
@@ -51,6 +49,7 @@ final class AutomaticShardingTest {
                         directory.resolve("pd"),
                         PdOptions.defaults()
                                 .withRegionMaxSizeBytes(MAX_SIZE)
+                                .withMaxStoreDownTime(Duration.ofSeconds(8))
                                 .withRegionMergeDelay(Duration.ofSeconds(1)),
                         failures::add);
         try (var threads = Executors.newFixedThreadPool(3)) {
@@ -98,6 +97,25 @@ final class AutomaticShardingTest {
                 assertThat(regions)
                         .extracting(region -> region.range().startInclusive())
                         .containsExactly(Bytes.EMPTY, Bytes.utf8("m/"), Bytes.utf8("m0")));
+    }
+
+    @Test
+    void movesReplicasFromADecommissionedStoreAndALostStoreToNewStores() {
+        load("a/", 10);
+        startStore("d");
+        db.cluster().decommissionStore(1);
+        awaitReplicasOn(2L, 3L, 4L);
+
+        startStore("e");
+        stores.remove(3).close();
+        awaitReplicasOn(2L, 3L, 5L);
+
+        assertThat(db.raw().count(KeyRange.ALL)).isEqualTo(10);
+    }
+
+    private void awaitReplicasOn(Long... storeIds) {
+        awaitRegions(regions ->
+                assertThat(regions.getFirst().peerStoreIds()).containsExactlyInAnyOrder(storeIds));
     }
 
     private void load(String prefix, int keys) {

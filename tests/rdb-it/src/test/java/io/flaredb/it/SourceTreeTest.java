@@ -2,6 +2,7 @@ package io.flaredb.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
@@ -129,7 +130,13 @@ class SourceTreeTest {
         }
         // In a container, another user may own the checkout.
         ProcessResult git =
-                FlareProcess.start(List.of("git", "-c", "safe.directory=*", "ls-files"), Map.of())
+                FlareProcess.start(
+                                List.of(
+                                        Prerequisites.program("git"),
+                                        "-c",
+                                        "safe.directory=*",
+                                        "ls-files"),
+                                Map.of())
                         .awaitExit();
         assertThat(git.exitCode()).as(git.stderr()).isZero();
         return git.stdout().lines().toList();

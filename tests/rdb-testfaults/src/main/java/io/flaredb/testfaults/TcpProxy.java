@@ -72,6 +72,15 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     private void forward(Socket from, Socket to) throws IOException {
+        try {
+            copy(from, to);
+        } catch (IOException reset) {
+            from.close();
+            to.close();
+        }
+    }
+
+    private void copy(Socket from, Socket to) throws IOException {
         to.setTcpNoDelay(true);
         byte[] buffer = new byte[16 * 1024];
         for (long total = 0; total < stallAfterBytes; ) {

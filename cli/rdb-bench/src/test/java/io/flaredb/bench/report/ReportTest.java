@@ -1,6 +1,7 @@
 package io.flaredb.bench.report;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
@@ -14,6 +15,7 @@ import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Window;
 import io.flaredb.bench.Workload;
 import java.awt.image.BufferedImage;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -129,7 +131,7 @@ class ReportTest {
     @Test
     void writesPlot(@TempDir Path directory) throws Exception {
         Path file = directory.resolve("report.png");
-        PlotReport.write(REPORT, file);
+        plot(REPORT, file);
 
         BufferedImage image = ImageIO.read(file.toFile());
         long colors =
@@ -147,7 +149,7 @@ class ReportTest {
         Path file = Files.createFile(directory.resolve("of-today.png"));
         Path link = Files.createSymbolicLink(directory.resolve("latest.png"), file);
 
-        PlotReport.write(REPORT, link);
+        plot(REPORT, link);
 
         assertThat(link).isSymbolicLink();
         assertThat(ImageIO.read(file.toFile())).isNotNull();
@@ -177,7 +179,7 @@ class ReportTest {
                                 List.of()),
                         List.of());
         Path file = directory.resolve("report.png");
-        PlotReport.write(
+        plot(
                 new Report(
                         Instant.EPOCH,
                         "flaredb",
@@ -225,5 +227,14 @@ class ReportTest {
                 List.of(
                         new Window(second, second, operations / 2, milli),
                         new Window(Duration.ofSeconds(2), second, operations / 2, milli)));
+    }
+
+    private static void plot(Report report, Path file) throws IOException {
+        try {
+            PlotReport.requireFonts();
+        } catch (IOException e) {
+            assumeTrue(Boolean.getBoolean("flaredb.it.strict"), "requires fontconfig and a font");
+        }
+        PlotReport.write(report, file);
     }
 }

@@ -144,16 +144,16 @@ final class BenchRunCommand extends ClientCommand {
         load.requireDistinct("--workload", workloads.stream().map(BenchTable::name).toList());
         BenchOutputFiles.check(spec, "--json", json);
         BenchOutputFiles.check(spec, "--plot", plot);
+        if (json != null && plot != null && BenchOutputFiles.same(json, plot)) {
+            throw new ParameterException(
+                    spec.commandLine(), "--json and --plot are the same file: " + json);
+        }
         if (plot != null) {
             try {
                 PlotReport.requireFonts();
             } catch (IOException e) {
                 throw new CommandException(ExitCode.FAILED, "--plot: " + e.getMessage());
             }
-        }
-        if (json != null && plot != null && BenchOutputFiles.same(json, plot)) {
-            throw new ParameterException(
-                    spec.commandLine(), "--json and --plot are the same file: " + json);
         }
         int maxInFlight = Collections.max(inFlight());
         int keyCount =

@@ -11,8 +11,8 @@ import java.util.concurrent.Semaphore;
 /**
  * Confirms a term's leadership for batches of requests, without relying on a clock.
  *
- * <p>ReadIndex also succeeds on a follower, so the term is checked again afterwards. Thread-safe
- * and non-blocking.
+ * <p>ReadIndex also succeeds on a follower, so the term is checked again afterwards. The requests
+ * of a batch complete in any order. Thread-safe and non-blocking.
  */
 final class LeadershipConfirmer {
     private static final int MAX_WAITING = 65_536;

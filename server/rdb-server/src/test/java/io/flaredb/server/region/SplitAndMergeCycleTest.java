@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Isolated;
 
 /** Bounds the cost of idle and of removed regions. {@code -Dflaredb.cycles} sets the length. */
-@Tag("ci")
+@Tag("full")
 @Isolated("measures the JVM's heap and threads")
 @Timeout(7_200)
 class SplitAndMergeCycleTest extends SplitAndMergeFixture {

@@ -31,8 +31,11 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 @Tag("ci")
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     @BeforeEach
     void startThreeStores() {

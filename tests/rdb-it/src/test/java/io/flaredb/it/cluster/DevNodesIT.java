@@ -90,7 +90,6 @@ class DevNodesIT {
     }
 
     @Test
-    @Tag("full")
     void childrenInheritOptionsAndExitWhenParentIsKilled() {
         try (FlareProcess dev = dev("127.0.0.1:0", "--max-connections=321")) {
             dev.awaitReady();

@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.flaredb.bench.report.PlotReport;
+import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
@@ -93,8 +95,12 @@ class BenchIT {
     }
 
     @Test
-    @Tag("full")
     void plotsWithoutDisplayEvenIfJsonReportCannotBeWritten() throws Exception {
+        try {
+            PlotReport.requireFonts();
+        } catch (IOException e) {
+            Prerequisites.skipOrFail("fontconfig and a font");
+        }
         Path unwritable = Files.createDirectories(directory.resolve("gone")).resolve("bench.json");
         Path plot = directory.resolve("bench.png");
         try (FlareProcess bench =

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.process.FlareProcess;
@@ -35,7 +36,10 @@ class DevIT {
 
         try (FlareProcess dev = dev()) {
             ReadyLine ready = dev.awaitReady();
-            try (FlareDb remote = FlareDb.connect(ready.after("pd"))) {
+            try (FlareDb remote =
+                    FlareDb.connect(
+                            ready.after("pd"),
+                            FlareDbOptions.defaults().withTimeout(FlareProcess.DEADLINE))) {
                 assertThat(remote.raw().get(KEY)).contains(Bytes.utf8("embedded"));
                 assertThat(remote.cas().put(KEY, 1, Bytes.utf8("two")))
                         .isEqualTo(new CasResult.Swapped(2));

@@ -2,6 +2,7 @@ package io.flaredb.it.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
@@ -19,7 +20,9 @@ class InterruptIT {
     @Test
     void sigintAlsoTerminatesTheCallingScript() throws IOException {
         // Use a new process group and default SIGINT handling, as an interactive shell would.
-        List<String> command = new ArrayList<>(List.of("setsid", "env", "--default-signal=INT"));
+        List<String> command =
+                new ArrayList<>(
+                        List.of(Prerequisites.program("setsid"), "env", "--default-signal=INT"));
         command.addAll(List.of("bash", "-c", "\"$@\"; echo continued", "bash"));
         try (ServerSocket unresponsivePd =
                 new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {

@@ -110,7 +110,14 @@ class ReadmeIT {
     private void assertPrints(String program, String expected) throws IOException {
         try (SingleNodeCluster cluster = SingleNodeCluster.started(directory)) {
             Path source = directory.resolve("Example.java");
-            Files.writeString(source, program.replace(DEFAULT_PD, cluster.pdAddress()));
+            // On a busy machine, a starting JVM can exceed the default timeout.
+            String options =
+                    "io.flaredb.client.FlareDbOptions.defaults()"
+                            + ".withTimeout(java.time.Duration.ofMinutes(1))";
+            Files.writeString(
+                    source,
+                    program.replace(
+                            DEFAULT_PD + "\")", cluster.pdAddress() + "\", " + options + ")"));
             ProcessResult finished =
                     FlareProcess.start(Installation.program(source.toString()), Map.of())
                             .awaitExit();

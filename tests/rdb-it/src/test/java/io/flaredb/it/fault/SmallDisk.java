@@ -38,8 +38,9 @@ public final class SmallDisk implements AutoCloseable {
     /** Describes the missing prerequisite, or returns empty if this process can mount a tmpfs. */
     public static Optional<String> missingPrerequisite() {
         // Probe in a temporary mount namespace, so that the mount disappears afterwards.
+        // Through env, a missing program is an exit code.
         ProcessResult probe =
-                run("unshare", "--mount", "--", "mount", "-t", "tmpfs", "tmpfs", "/mnt");
+                run("env", "unshare", "--mount", "--", "mount", "-t", "tmpfs", "tmpfs", "/mnt");
         return probe.exitCode() == 0
                 ? Optional.empty()
                 : Optional.of("permission to mount a tmpfs: " + probe.stderr());
