@@ -76,7 +76,7 @@
     <!-- Disables warnings about patterns that the code uses deliberately; see docs/decisions. -->
     <errorprone.off>-Xep:FutureReturnValueIgnored:OFF -Xep:ReferenceEquality:OFF -Xep:EnumOrdinal:OFF -Xep:ArrayRecordComponent:OFF -Xep:AddressSelection:OFF -Xep:StringSplitter:OFF</errorprone.off>
 
-    <flaredb.analysis>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.analysis>
+    <flaredb.analysis>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/(quick/)?generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.analysis>
 
     <!-- Static analysis doubles the compile time, so only the profiles ci, quick and full enable it.
          For the tests, an empty value would select flaredb.checks. -->

@@ -73,6 +73,7 @@ public final class VirtualNetwork implements AutoCloseable {
                         + " 0; }; add rule ip t c numgen random mod 100 < 1 counter drop'"
                         + " && command -v nsenter";
         List<String> command = new ArrayList<>(launcher());
+        command.addFirst("env"); // makes a missing program an exit code
         command.addAll(List.of("sh", "-c", probe));
         ProcessResult finished = FlareProcess.start(command, Map.of()).awaitExit();
         return finished.exitCode() == 0

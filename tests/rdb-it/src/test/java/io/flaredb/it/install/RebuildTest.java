@@ -3,6 +3,7 @@ package io.flaredb.it.install;
 import static java.nio.file.StandardCopyOption.COPY_ATTRIBUTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
@@ -174,6 +175,7 @@ class RebuildTest {
 
     @Test
     void concurrentCommandsShareOneBuild() throws IOException {
+        var _ = Prerequisites.program("flock");
         write(SOURCE, "later");
 
         for (FlareProcess command : List.of(start(""), start(""), start(""))) {
