@@ -16,7 +16,7 @@
     <!-- Applications on Java 17 must be able to use the client. -->
     <maven.compiler.release>17</maven.compiler.release>
     <!-- Most test classes only wait for timeouts, so several run in parallel. -->
-    <flaredb.test.classes>12</flaredb.test.classes>
+    <flaredb.test.classes>6</flaredb.test.classes>
   </properties>
 
   <dependencies>

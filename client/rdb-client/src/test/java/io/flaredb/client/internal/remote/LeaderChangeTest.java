@@ -28,13 +28,10 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.parallel.Execution;
-import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The client recovers when a leader crashes, hangs or transfers its leadership. */
-@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class LeaderChangeTest extends ReplicatedFixture {
     private static final Bytes LARGE = Bytes.wrap(new byte[CongestionWindow.LARGE_BYTES]);
 
