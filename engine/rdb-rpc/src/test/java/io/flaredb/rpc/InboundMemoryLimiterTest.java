@@ -31,6 +31,9 @@ class InboundMemoryLimiterTest {
     private static final Metadata.Key<String> RETRY_PUSHBACK =
             Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
 
+    /** Also limits the wait for the first call, which the client's serialization can delay. */
+    private static final Duration KEEPALIVE = Duration.ofHours(1);
+
     private final GatedService slow = new GatedService();
     private RpcServer server;
     private ManagedChannel client;
@@ -44,7 +47,7 @@ class InboundMemoryLimiterTest {
                         List.of(slow),
                         Duration.ofSeconds(10),
                         new EventLoops(),
-                        Duration.ofSeconds(10),
+                        KEEPALIVE,
                         CAPACITY * (LARGE.getSerializedSize() + 100L));
         client =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())
@@ -102,7 +105,10 @@ class InboundMemoryLimiterTest {
         await().atMost(Duration.ofSeconds(30))
                 .until(() ->
                         all.stream().map(call -> call.ended).filter(Future::isDone).count()
-                                == calls - CAPACITY);
+                                >= calls - CAPACITY);
+        assertThat(all.stream().filter(call -> call.ended.isDone()).map(Responses::end))
+                .allMatch(status -> status.getCode() == Status.Code.RESOURCE_EXHAUSTED)
+                .hasSize(calls - CAPACITY);
         return all;
     }
 

@@ -148,6 +148,11 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
         return contexts.size();
     }
 
+    /** Returns the number of distinct writes received. A hedged attempt does not change it. */
+    public long writes() {
+        return ids.stream().distinct().count();
+    }
+
     private <A> void serve(
             RegionContext context,
             StreamObserver<A> out,

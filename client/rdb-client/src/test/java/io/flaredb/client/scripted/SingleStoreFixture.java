@@ -8,8 +8,10 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.UnavailableException;
 import java.time.Duration;
+import java.util.List;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 
 /** Provides a client, a scripted placement driver and one scripted store that has all keys. */
@@ -33,6 +35,25 @@ public abstract class SingleStoreFixture {
     public ScriptedServer placementServer;
     public ScriptedServer storeServer;
     public FlareDb db;
+
+    /**
+     * Loads the classes of the request path. In a new JVM on a busy machine, the first request
+     * otherwise outlasts the hedge delay, and the tests that count calls see one too many.
+     */
+    @BeforeAll
+    static void warmUp() {
+        SingleStoreFixture fixture = new SingleStoreFixture() {};
+        fixture.start();
+        try {
+            fixture.store.then(new ScriptedStore.Step.Reject(ReplicatedFixture.notLeader(0)));
+            fixture.db.raw().put(KEY, VALUE);
+            fixture.db.raw().get(KEY);
+            fixture.db.raw().batchGet(List.of(KEY));
+            fixture.db.cas().put(KEY, 0, VALUE);
+        } finally {
+            fixture.stop();
+        }
+    }
 
     @BeforeEach
     void start() {

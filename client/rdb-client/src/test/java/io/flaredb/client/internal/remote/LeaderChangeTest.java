@@ -111,7 +111,7 @@ class LeaderChangeTest extends ReplicatedFixture {
             db.raw().put(KEY, VALUE);
         }
 
-        assertThat(third.calls()).isEqualTo(21);
+        assertThat(third.writes()).isEqualTo(21);
         assertThat(second.calls()).isEqualTo(callsBefore);
     }
 
@@ -125,8 +125,8 @@ class LeaderChangeTest extends ReplicatedFixture {
         db.raw().put(KEY, VALUE);
         db.raw().put(KEY, VALUE);
 
-        assertThat(store.calls()).isEqualTo(2);
-        assertThat(second.calls()).isEqualTo(2);
+        assertThat(store.writes()).isEqualTo(2);
+        assertThat(second.writes()).isEqualTo(2);
         assertThat(third.calls()).isZero();
     }
 
@@ -152,7 +152,7 @@ class LeaderChangeTest extends ReplicatedFixture {
         assertThat(db.raw().get(KEY)).contains(VALUE);
         db.raw().put(KEY, VALUE); // goes directly to the new leader
 
-        assertThat(store.calls()).isEqualTo(2);
+        assertThat(store.writes()).isEqualTo(1);
     }
 
     @Test
@@ -241,7 +241,7 @@ class LeaderChangeTest extends ReplicatedFixture {
 
             db.raw().put(KEY, VALUE);
 
-            assertThat(second.calls()).isEqualTo(1);
+            assertThat(second.writes()).isEqualTo(1);
         }
     }
 
@@ -294,7 +294,7 @@ class LeaderChangeTest extends ReplicatedFixture {
 
         db.raw().put(KEY, VALUE);
 
-        assertThat(third.calls()).isEqualTo(1);
+        assertThat(third.writes()).isEqualTo(1);
     }
 
     @Test
@@ -306,7 +306,7 @@ class LeaderChangeTest extends ReplicatedFixture {
 
         db.raw().put(KEY, VALUE);
 
-        assertThat(third.calls()).isEqualTo(1);
+        assertThat(third.writes()).isEqualTo(1);
     }
 
     @Test
