@@ -13,6 +13,7 @@ import io.flaredb.it.process.FlareProcess;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
@@ -32,10 +33,11 @@ public final class ReplicaInspector {
 
     /** Waits until the key's region has a leader and returns the leader's server index. */
     public static int leader(ReplicatedCluster cluster, FlareDb db, Bytes key) {
-        await("leader of " + key + " in " + cluster)
-                .atMost(FlareProcess.DEADLINE)
-                .until(() -> regionOf(db, key).leaderStoreId().isPresent());
-        return cluster.server(regionOf(db, key).leaderStoreId().orElseThrow());
+        OptionalLong leader =
+                await("leader of " + key + " in " + cluster)
+                        .atMost(FlareProcess.DEADLINE)
+                        .until(() -> regionOf(db, key).leaderStoreId(), OptionalLong::isPresent);
+        return cluster.server(leader.orElseThrow());
     }
 
     /**
