@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
@@ -79,6 +80,28 @@ class StoreNodeTest {
             assertThat(node.regions()).hasSize(1);
         }
         assertThat(pd.bootstraps).hasSize(3);
+    }
+
+    @Test
+    void reportsNewMembershipWithoutWaitingForTheNextHeartbeat() {
+        StoreOptions options = OPTIONS.withHeartbeatInterval(Duration.ofMinutes(1));
+        try (StoreNode node = StoreNode.open(dataDir, options, _ -> {})) {
+            start(node);
+            RegionPeer region = node.regionOf(Bytes.utf8("k"));
+
+            // The heartbeats that follow the election can report the first changes by chance.
+            for (int i = 0; i < 5; i++) {
+                Region.Builder next = region.descriptor().toBuilder();
+                next.getEpochBuilder().setConfVersion(next.getEpoch().getConfVersion() + 1);
+                Region changed = next.build();
+                region.propose(new RaftCommand.UpdateRegion(Bytes.wrap(changed.toByteArray())))
+                        .join();
+
+                await().until(() ->
+                        pd.regionHeartbeats.stream()
+                                .anyMatch(sent -> sent.getRegion().equals(changed)));
+            }
+        }
     }
 
     @Test

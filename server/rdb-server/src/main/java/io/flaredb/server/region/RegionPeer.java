@@ -93,7 +93,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private volatile boolean removalConfirmed; // see isRemovalConfirmed()
     private volatile boolean removed; // the data is deleted or about to be
     private volatile Runnable onRemoved = () -> {};
-    private volatile Runnable onRangeChanged = () -> {};
+    private volatile Runnable onDescriptorChanged = () -> {};
     private volatile @Nullable Peer joiningPeer;
     private volatile Region pdDescriptor = Region.getDefaultInstance();
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
@@ -556,11 +556,11 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * Attaches the started Raft group.
      *
      * @param whenRemoved called when the log removes this peer from the region
-     * @param whenRangeChanged called when the replica has applied or installed another range
+     * @param whenChanged called when the replica has applied or installed another range, or has
+     *     applied another membership
      */
-    void onStarted(
-            RaftGroup<ApplyResult> running, Runnable whenRemoved, Runnable whenRangeChanged) {
-        onRangeChanged = whenRangeChanged;
+    void onStarted(RaftGroup<ApplyResult> running, Runnable whenRemoved, Runnable whenChanged) {
+        onDescriptorChanged = whenChanged;
         onRemoved = whenRemoved;
         group = running;
         if (!descriptor.getPeersList().contains(self)) { // removed while the group was starting
@@ -759,7 +759,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             bounds = applied;
             descriptor = withBounds(descriptor, applied);
             notifyWaiters();
-            onRangeChanged.run();
+            onDescriptorChanged.run();
         }
     }
 
@@ -770,7 +770,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         }
         membershipAssumed = false;
         persistDescriptor(next);
-        if (!next.getPeersList().contains(self)) {
+        if (next.getPeersList().contains(self)) {
+            onDescriptorChanged.run();
+        } else {
             onRemoved.run();
         }
     }
