@@ -1,12 +1,14 @@
 package io.flaredb.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.it.load.Load;
+import io.flaredb.it.process.FlareProcess;
 import io.flaredb.storage.FailPoint;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,6 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("full")
 class CrashPointIT {
     private static final int SERVERS = 3;
+    private static final int SENDING_ATTEMPTS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(3);
 
     /** A new peer must first receive a snapshot, and a peer being removed may still be starting. */
@@ -165,10 +168,7 @@ class CrashPointIT {
         cluster.kill(lagging);
         LogCompactionTrigger.forceCompaction(db);
 
-        // The receiver reaches this point only after a complete transfer, so the sender crashes
-        // first.
-        cluster.startArmed(lagging, FailPoint.INSTALL_FETCHED, 1);
-        cluster.awaitCrash(sender);
+        crashSending(cluster, region, sender, lagging);
         cluster.start(sender);
         cluster.awaitCrash(lagging);
         for (FailPoint point : plan.sample(INSTALLING)) {
@@ -180,6 +180,27 @@ class CrashPointIT {
         cluster.start(lagging);
         ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
         return lagging;
+    }
+
+    /**
+     * Starts the receiver and waits until the armed sender has crashed. The receiver crashes after
+     * a complete transfer, so it crashes first only if another server has become the leader.
+     */
+    private void crashSending(ReplicatedCluster cluster, long region, int sender, int receiver) {
+        for (int attempt = 1; attempt <= SENDING_ATTEMPTS; attempt++) {
+            cluster.startArmed(receiver, FailPoint.INSTALL_FETCHED, 1);
+            await("a crash of the sender or the receiver")
+                    .atMost(FlareProcess.DEADLINE)
+                    .until(() -> !cluster.isAlive(sender) || !cluster.isAlive(receiver));
+            if (!cluster.isAlive(sender)) {
+                cluster.awaitCrash(sender);
+                return;
+            }
+            plan.log("another leader sent the snapshot");
+            cluster.awaitCrash(receiver);
+            admin(cluster).transferLeader(region, cluster.storeId(sender));
+        }
+        throw new AssertionError("the sender never reached its crash point: " + cluster);
     }
 
     private void crashRemoving(ReplicatedCluster cluster, FlareDb db, int leaving)
