@@ -86,7 +86,7 @@ final class EmbeddedKvSender implements KvSender {
     private RegionRef regionOf(Bytes key) {
         fatal.check();
         try {
-            return RegionRef.of(node.regionOf(key).descriptor());
+            return RegionRef.of(node.regionOf(key).descriptorContaining(key));
         } catch (RegionException e) {
             throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error()));
         }

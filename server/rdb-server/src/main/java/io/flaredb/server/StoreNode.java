@@ -558,7 +558,11 @@ public final class StoreNode implements AutoCloseable {
             @Override
             public @Nullable Region findLed(Bytes key) {
                 RegionPeer region = router.findLed(key);
-                return region == null ? null : region.descriptor();
+                if (region == null) {
+                    return null;
+                }
+                Region descriptor = region.descriptor(); // a split may have followed the lookup
+                return RegionPeer.rangeOf(descriptor).contains(key) ? descriptor : null;
             }
 
             @Override

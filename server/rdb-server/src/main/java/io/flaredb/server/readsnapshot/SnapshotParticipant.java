@@ -8,6 +8,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.ChangeRejectedException;
@@ -118,8 +119,8 @@ public final class SnapshotParticipant implements AutoCloseable {
                 request.getStep() == Step.STEP_PROBE
                         ? router.replica(target)
                         : router.leader(target);
-        region.checkContains(Bytes.wrap(request.getKey().toByteArray()));
-        var response = SnapshotStepResponse.newBuilder().setEndKey(region.descriptor().getEndKey());
+        Region descriptor = region.descriptorContaining(Bytes.wrap(request.getKey().toByteArray()));
+        var response = SnapshotStepResponse.newBuilder().setEndKey(descriptor.getEndKey());
         CompletableFuture<?> done =
                 switch (request.getStep()) {
                     case STEP_PREPARE -> prepare(region, request).thenAccept(response::setHoldId);

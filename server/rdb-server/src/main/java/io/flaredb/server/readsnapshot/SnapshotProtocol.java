@@ -163,10 +163,22 @@ final class SnapshotProtocol {
             knownStarts.add(start);
             SnapshotStepResponse response = sent.computeIfAbsent(start, sender).join();
             holdIds.put(start, response.getHoldId());
-            start = response.getEndKey();
+            start = nextStart(start, response.getEndKey());
         } while (!start.isEmpty());
         knownStarts.retainAll(holdIds.keySet());
         return holdIds;
+    }
+
+    /** Responses are cached, so an end key that does not advance would be followed forever. */
+    private static ByteString nextStart(ByteString start, ByteString end) {
+        if (!end.isEmpty()
+                && ByteString.unsignedLexicographicalComparator().compare(end, start) <= 0) {
+            // Names no key, because the message reaches users who may not read it.
+            throw new CompletionException(
+                    new IllegalStateException(
+                            "a region reported an end key that is not after the requested key"));
+        }
+        return end;
     }
 
     private CompletableFuture<SnapshotStepResponse> send(

@@ -84,8 +84,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final ReadIndexBatcher leaseReadBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
-    private volatile RegionBounds bounds; // written before the descriptor
-    private volatile Region descriptor;
+    private volatile Metadata metadata;
     private volatile boolean drainingTransactions;
     private MergePhase publishedPhase = MergePhase.NONE; // confined to the apply thread
 
@@ -104,6 +103,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         /** Starts the proposal now or later, or fails without starting it. */
         CompletableFuture<ApplyResult> submit(Supplier<CompletableFuture<ApplyResult>> proposal);
     }
+
+    /** One value, so that no request sees the range of one epoch with the descriptor of another. */
+    private record Metadata(Region descriptor, RegionBounds bounds) {}
 
     private record Waiter(Predicate<Region> condition, CompletableFuture<Region> done) {}
 
@@ -124,10 +126,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             ElapsedClock elapsed,
             HistoryRetention historyRetention) {
         this.engine = engine;
-        this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
         this.initialBounds = boundsOf(descriptor);
-        this.bounds = initialBounds;
+        this.metadata = new Metadata(descriptor, initialBounds);
         this.self = self;
         this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
         this.stateMachine = new KvStateMachine(engine.replicas(), id, initialBounds, history);
@@ -200,12 +201,12 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     public KeyRange range() {
-        return bounds.range();
+        return metadata.bounds().range();
     }
 
     /** Returns the epoch version, which identifies {@link #range}. */
     public long epochVersion() {
-        return bounds.version();
+        return metadata.bounds().version();
     }
 
     /** Returns the applied phase of the region's merge. */
@@ -246,7 +247,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         GroupState state = state();
         LeaderTenure next =
                 state.role() == GroupState.Role.LEADER && !mergePhase().isFrozen()
-                        ? new LeaderTenure(this, state, bounds)
+                        ? new LeaderTenure(this, state, metadata.bounds())
                         : null;
         if (tenure.compareAndSet(last, next) && last != null) {
             last.end();
@@ -291,7 +292,21 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     public Region descriptor() {
-        return descriptor;
+        return metadata.descriptor();
+    }
+
+    /**
+     * Returns the current descriptor if its range contains a key. After a separate {@link
+     * #checkContains}, a split could already have moved the key.
+     *
+     * @throws RegionException KeyNotInRegion
+     */
+    public Region descriptorContaining(Bytes key) {
+        Metadata current = metadata;
+        if (!current.bounds().range().contains(key)) {
+            throw RegionErrors.keyNotInRegion(key, current.descriptor());
+        }
+        return current.descriptor();
     }
 
     /** Returns the peer on this store. */
@@ -526,7 +541,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      */
     public List<io.flaredb.raft.RaftPeer> successorsWithDiskSpace() {
         RaftGroup<ApplyResult> running = group;
-        if (running == null || descriptor.getPeersCount() == 1) {
+        if (running == null || descriptor().getPeersCount() == 1) {
             return List.of();
         }
         try {
@@ -563,7 +578,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         onDescriptorChanged = whenChanged;
         onRemoved = whenRemoved;
         group = running;
-        if (!descriptor.getPeersList().contains(self)) { // removed while the group was starting
+        if (!descriptor().getPeersList().contains(self)) { // removed while the group was starting
             whenRemoved.run();
         }
     }
@@ -696,8 +711,8 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     /** Throws a region error unless the replica serves this epoch version. */
     public void checkEpochVersion(long epochVersion) {
         checkNotFrozen();
-        if (bounds.version() != epochVersion) {
-            throw RegionErrors.epochNotMatch(descriptor);
+        if (epochVersion() != epochVersion) {
+            throw RegionErrors.epochNotMatch(descriptor());
         }
     }
 
@@ -732,13 +747,13 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
 
     @Override
     public Region current() {
-        return descriptor;
+        return descriptor();
     }
 
     /** Includes the peers in PD's newer descriptor, because all former members may be gone. */
     @Override
     public List<io.flaredb.raft.RaftPeer> peers() {
-        return Stream.of(descriptor, pdDescriptor)
+        return Stream.of(descriptor(), pdDescriptor)
                 .flatMap(region -> region.getPeersList().stream())
                 .distinct()
                 .map(PeerRegistry::raftPeer)
@@ -754,18 +769,16 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     public void publishBounds() {
         RegionBounds applied = stateMachine.bounds();
         MergePhase phase = mergePhase();
-        if (!applied.equals(bounds) || phase != publishedPhase) {
+        if (!applied.equals(metadata.bounds()) || phase != publishedPhase) {
             publishedPhase = phase;
-            bounds = applied;
-            descriptor = withBounds(descriptor, applied);
-            notifyWaiters();
+            publish(descriptor(), applied);
             onDescriptorChanged.run();
         }
     }
 
     @Override
     public void applyDescriptor(Region next) {
-        if (next.getEpoch().getConfVersion() != descriptor.getEpoch().getConfVersion() + 1) {
+        if (next.getEpoch().getConfVersion() != descriptor().getEpoch().getConfVersion() + 1) {
             return;
         }
         membershipAssumed = false;
@@ -783,7 +796,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         history.restartAt(engine.applyState(id));
         publishBounds();
         Region next = parse(id, encoded);
-        if (RegionEpochs.comparePeers(next, descriptor) > 0) {
+        if (RegionEpochs.comparePeers(next, descriptor()) > 0) {
             // The entry that adds this peer may follow the snapshot.
             membershipAssumed = !next.getPeersList().contains(self);
             persistDescriptor(membershipAssumed ? next.toBuilder().addPeers(self).build() : next);
@@ -792,12 +805,16 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
 
     private void persistDescriptor(Region next) {
         engine.putRegion(id, toStored(next).toByteArray());
-        descriptor = withBounds(next, bounds);
+        publish(next, metadata.bounds());
+    }
+
+    private void publish(Region descriptor, RegionBounds bounds) {
+        metadata = new Metadata(withBounds(descriptor, bounds), bounds);
         notifyWaiters();
     }
 
     private void notifyWaiters() {
-        Region current = descriptor;
+        Region current = descriptor();
         for (Waiter waiter : new ArrayList<>(waiters)) {
             if (waiter.condition().test(current)) {
                 waiter.done().complete(current);
@@ -823,7 +840,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @throws RegionException EpochNotMatch
      */
     public void checkEpoch(RegionEpoch epoch) {
-        Region current = descriptor;
+        Region current = descriptor();
         if (!current.getEpoch().equals(epoch)) {
             throw RegionErrors.epochNotMatch(current);
         }
@@ -835,9 +852,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @throws RegionException KeyNotInRegion
      */
     public void checkContains(Bytes key) {
-        if (!range().contains(key)) {
-            throw RegionErrors.keyNotInRegion(key, descriptor);
-        }
+        var _ = descriptorContaining(key);
     }
 
     /**
@@ -853,7 +868,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
                         || (endExclusive.compareTo(range.startInclusive()) > 0
                                 && range.contains(endExclusive));
         if (!inRegion) {
-            throw RegionErrors.keyNotInRegion(endExclusive, descriptor);
+            throw RegionErrors.keyNotInRegion(endExclusive, descriptor());
         }
     }
 

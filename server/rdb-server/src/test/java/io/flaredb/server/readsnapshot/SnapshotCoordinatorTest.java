@@ -46,6 +46,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.UnaryOperator;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -62,6 +63,7 @@ class SnapshotCoordinatorTest {
     private final AtomicLong tso = new AtomicLong();
     private volatile CompletableFuture<Void> pd = CompletableFuture.completedFuture(null);
     private volatile Consumer<SnapshotStepRequest> afterStep = _ -> {};
+    private volatile UnaryOperator<SnapshotStepResponse> alterResponse = UnaryOperator.identity();
     private StoreNode node;
     private RegionPeer region;
     private RegionContext context;
@@ -84,6 +86,7 @@ class SnapshotCoordinatorTest {
             var step = (SnapshotStepRequest) request;
             return (CompletableFuture<R>)
                     deliver(step.toBuilder())
+                            .thenApply(alterResponse)
                             .exceptionallyCompose(failure ->
                                     CompletableFuture.failedFuture(
                                             step.getStep() == Step.STEP_PROBE
@@ -214,6 +217,16 @@ class SnapshotCoordinatorTest {
 
         assertThat(meters.get("flaredb.read.snapshot.pause").timer().count()).isZero();
         afterStep = _ -> {};
+        assertThat(open("alice", 1)).isPositive();
+    }
+
+    @Test
+    void endKeyThatDoesNotAdvanceFailsOnlyItsAttempt() {
+        alterResponse =
+                response -> response.toBuilder().setEndKey(ByteString.copyFromUtf8("m")).build();
+        awaitFailure("an end key that is not after the requested key");
+
+        alterResponse = UnaryOperator.identity();
         assertThat(open("alice", 1)).isPositive();
     }
 

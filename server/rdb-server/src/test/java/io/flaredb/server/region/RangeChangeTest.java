@@ -146,6 +146,40 @@ class RangeChangeTest {
     }
 
     @Test
+    void descriptorNeverLagsBehindTheRange() {
+        whileRangeChanges(() -> {
+            long version = region.epochVersion();
+            assertThat(region.descriptor().getEpoch().getVersion()).isGreaterThanOrEqualTo(version);
+        });
+    }
+
+    @Test
+    void localRouteAlwaysContainsItsKey() {
+        Bytes key = Bytes.wrap(MOVED.toByteArray());
+        var local = node.localRegions();
+        whileRangeChanges(() -> {
+            Region route = local.findLed(key);
+            assertThat(route == null || RegionPeer.rangeOf(route).contains(key)).isTrue();
+        });
+    }
+
+    /** Repeats a check while another thread moves the region's end key back and forth. */
+    private void whileRangeChanges(Runnable check) {
+        var changes =
+                CompletableFuture.runAsync(
+                        () -> {
+                            for (int i = 0; i < 200; i++) {
+                                RaftGroups.changeRange(region, "", i % 2 == 0 ? "m" : "");
+                            }
+                        },
+                        Thread::startVirtualThread);
+        while (!changes.isDone()) {
+            check.run();
+        }
+        changes.join();
+    }
+
+    @Test
     void writeBehindTheChangeIsRejectedAndItsRetryAppliesOnce() {
         var write = increment(KEPT, held);
         shrink();
