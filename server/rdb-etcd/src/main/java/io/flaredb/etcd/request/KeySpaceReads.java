@@ -158,7 +158,9 @@ final class KeySpaceReads {
                 response.getID(),
                 key -> {
                     budget.chargeBytes(key.size() + Long.BYTES);
-                    response.addKeys(key);
+                    if (call.isReadable().test(Bytes.wrap(key.toByteArray()))) {
+                        response.addKeys(key);
+                    }
                     return true;
                 });
     }

@@ -54,6 +54,10 @@ class AdminActionsTest {
         return AdminActions.auditOf(
                 request.build(),
                 new ExtensionCall(
-                        EtcdServer.namespaceOf("events"), ByteString.EMPTY, "root", true));
+                        EtcdServer.namespaceOf("events"),
+                        ByteString.EMPTY,
+                        "root",
+                        true,
+                        _ -> true));
     }
 }

@@ -32,6 +32,7 @@ import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
+import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.TxnRequest;
@@ -188,6 +189,26 @@ class EtcdAccessTest {
         assertThat(bob.leaseLeases(LeaseLeasesRequest.getDefaultInstance()).getLeasesList())
                 .isEmpty();
         alice.leaseRevoke(revoke);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void leaseListsOnlyTheKeysThatTheCallerMayRead(boolean forwarded) {
+        var alice = connect(forwarded, ca.client("alice").channelCredentials());
+        var root = connect(forwarded, ca.client("root").channelCredentials());
+        var leases = LeaseGrpc.newBlockingStub(alice);
+        long id = leases.leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build()).getID();
+        for (String key : List.of("app/leased", "inbox/leased", "other/leased")) {
+            var put = PutRequest.newBuilder().setKey(copyFromUtf8(key)).setLease(id);
+            KVGrpc.newBlockingStub(root).put(put.build());
+        }
+        var request = LeaseTimeToLiveRequest.newBuilder().setID(id).setKeys(true).build();
+
+        assertThat(leases.leaseTimeToLive(request).getKeysList())
+                .containsExactly(copyFromUtf8("app/leased"));
+        assertThat(LeaseGrpc.newBlockingStub(root).leaseTimeToLive(request).getKeysList())
+                .hasSize(3);
+        leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setID(id).build());
     }
 
     @Test

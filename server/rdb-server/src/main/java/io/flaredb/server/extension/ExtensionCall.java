@@ -1,13 +1,21 @@
 package io.flaredb.server.extension;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import java.util.function.Predicate;
 
 /**
  * An authenticated request for an extension.
  *
  * @param user the caller's name; empty unless the caller is a user
  * @param isAdmin whether the caller is a node or a cluster administrator, or TLS is off
+ * @param isReadable whether the caller may read a key of the extension's key space; it filters keys
+ *     that the request does not name
  */
 public record ExtensionCall(
-        Namespace namespace, ByteString payload, String user, boolean isAdmin) {}
+        Namespace namespace,
+        ByteString payload,
+        String user,
+        boolean isAdmin,
+        Predicate<Bytes> isReadable) {}

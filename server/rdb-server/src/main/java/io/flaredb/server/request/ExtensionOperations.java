@@ -14,6 +14,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.auth.Privileges;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.StoreExtension;
@@ -61,12 +62,16 @@ final class ExtensionOperations {
                     "extension is \"%s\"; this store has %s"
                             .formatted(namespace.type(), byType.keySet()));
         }
-        boolean isAdmin = authorizer.privilegesOf(method, caller).isClusterAdmin();
+        Privileges privileges = authorizer.privilegesOf(method, caller);
         ExtensionOperation operation =
                 extension.prepare(
                         engine,
                         new ExtensionCall(
-                                namespace, request.getPayload(), caller.userName(), isAdmin));
+                                namespace,
+                                request.getPayload(),
+                                caller.userName(),
+                                privileges.isClusterAdmin(),
+                                key -> privileges.allows(KeyAccess.READ, key)));
         if (operation.permissions().needsAdmin()) {
             authorizer.requireClusterAdmin(method, caller);
         }
