@@ -195,7 +195,7 @@ public final class AuditLog {
     }
 
     /** Removes tokens, and escapes all but printable ASCII so that a caller cannot forge a line. */
-    static String printable(String value) {
+    public static String printable(String value) {
         String start = value.substring(0, Math.min(value.length(), 2 * MAX_VALUE_CHARS));
         String text = TOKEN.matcher(start).replaceAll("(token)");
         StringBuilder escaped = new StringBuilder();

@@ -123,14 +123,14 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {13, 15})
+    @ValueSource(ints = {14, 16})
     void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
         var files = DataDirectory.list(dir, "*");
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 14");
+                "has format " + version + ", but this version of FlareDB supports only format 15");
         assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
     }
 

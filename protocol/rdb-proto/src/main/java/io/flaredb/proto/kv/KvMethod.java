@@ -504,6 +504,7 @@ public final class KvMethod<Q, R> {
     private final int ordinal;
     private final Kind kind;
     private final MethodDescriptor<Q, R> descriptor;
+    private final String name;
     private final Function<Q, RegionContext> getContext;
     private final Predicate<R> hasRegionError;
     private final Function<R, RegionError> getRegionError;
@@ -520,6 +521,7 @@ public final class KvMethod<Q, R> {
         this.ordinal = ordinal;
         this.kind = kind;
         this.descriptor = descriptor;
+        this.name = Objects.requireNonNull(descriptor.getBareMethodName());
         this.getContext = getContext;
         this.hasRegionError = hasRegionError;
         this.getRegionError = getRegionError;
@@ -575,7 +577,14 @@ public final class KvMethod<Q, R> {
 
     /** Returns the name of the RPC, for example {@code RawPut}. */
     public String name() {
-        return Objects.requireNonNull(descriptor.getBareMethodName());
+        return name;
+    }
+
+    /** Returns the name of a request in logs. An extension names the call of its own client. */
+    public String logName(Q request) {
+        return request instanceof ExtensionRequest call && !call.getLogName().isEmpty()
+                ? call.getLogName()
+                : name;
     }
 
     public Kind kind() {

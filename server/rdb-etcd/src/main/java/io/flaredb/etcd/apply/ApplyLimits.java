@@ -24,4 +24,9 @@ record ApplyLimits(
     static final ApplyLimits DEFAULT =
             new ApplyLimits(
                     96 << 20, 1_000_000, 50_000, 2 << 20, 16 << 20, 4_096, 8 << 20, 1_000_000);
+
+    /** Returns the maximum for a user who is not a cluster administrator. */
+    int leasesPerUser() {
+        return Math.ceilDiv(leases, 10);
+    }
 }

@@ -49,8 +49,14 @@ final class EtcdLeases {
                     "the key space has %d leases, which is the maximum; revoke some"
                             .formatted(count));
         }
+        long owned = caller.getAdmin() ? 0 : update.reader().leaseCount(caller.getUser());
+        if (owned >= update.limits().leasesPerUser()) {
+            throw EtcdException.limitExceeded(
+                    "user \"%s\" has %d leases in the key space, which is the maximum; revoke some"
+                            .formatted(caller.getUser(), owned));
+        }
         long ttl = Math.max(MIN_TTL_SECONDS, request.getTTL());
-        update.state().setLeaseCount(count + 1);
+        update.countLease(caller.getUser(), 1);
         restart(request.getID(), TimeUnit.SECONDS.toMillis(ttl), caller.getUser());
         return LeaseGrantResponse.newBuilder().setID(request.getID()).setTTL(ttl).build();
     }
@@ -138,7 +144,7 @@ final class EtcdLeases {
         delete(keys);
         if (isComplete) {
             update.writer().deleteLease(id);
-            update.state().setLeaseCount(update.state().getLeaseCount() - 1);
+            update.countLease(lease.owner(), -1);
         } else {
             update.writer().putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
         }

@@ -89,7 +89,7 @@ record ImportExecutor(KeySpaceUpdate update) {
     private void putLeaseIfAbsent(long id, LeaseRecord lease) {
         if (update.reader().lease(id) == null) {
             update.writer().putLease(id, lease);
-            update.state().setLeaseCount(update.state().getLeaseCount() + 1);
+            update.countLease(lease.owner(), 1);
         }
     }
 

@@ -67,6 +67,14 @@ final class KeySpaceUpdate {
         return batch.variable(RegionVariable.REGION_TIME);
     }
 
+    /** Counts a new lease, or with -1 a deleted one. */
+    void countLease(String owner, int change) {
+        state.setLeaseCount(state.getLeaseCount() + change);
+        if (!owner.isEmpty()) {
+            writer.putLeaseCount(owner, reader().leaseCount(owner) + change);
+        }
+    }
+
     /** Stores the counters if they have changed. */
     void saveState() {
         KeySpaceState after = state.build();

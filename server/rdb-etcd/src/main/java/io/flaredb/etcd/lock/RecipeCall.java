@@ -15,7 +15,6 @@ import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
-import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
@@ -47,11 +46,11 @@ final class RecipeCall {
             EtcdKvService kv,
             EtcdLeaseService leases,
             EtcdWatchDispatcher watches,
-            CallerIdentity caller) {
+            RequestContext context) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
-        this.context = () -> caller;
+        this.context = context;
     }
 
     /** Returns an error that etcd reports with the code UNKNOWN. */

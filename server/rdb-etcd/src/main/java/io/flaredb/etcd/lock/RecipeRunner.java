@@ -5,6 +5,7 @@ import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.service.CallBinder;
+import io.flaredb.etcd.service.CompositeCall;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.StreamTerminator;
@@ -20,6 +21,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** Runs the calls of the Lock and Election services within a memory limit. Thread-safe. */
 public final class RecipeRunner implements AutoCloseable {
@@ -66,12 +68,14 @@ public final class RecipeRunner implements AutoCloseable {
 
     private <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(
             Semaphore memory, BiFunction<Q, RecipeCall, R> method) {
-        return ServerCalls.asyncUnaryCall((request, observer) ->
-                start(
-                        memory,
-                        request,
-                        observer,
-                        call -> observer.onNext(method.apply(request, call))));
+        return named(name ->
+                ServerCalls.asyncUnaryCall((request, observer) ->
+                        start(
+                                name,
+                                memory,
+                                request,
+                                observer,
+                                call -> observer.onNext(method.apply(request, call)))));
     }
 
     /** A server-streaming method. Its consumer blocks while the client does not read. */
@@ -81,24 +85,35 @@ public final class RecipeRunner implements AutoCloseable {
     }
 
     <Q extends MessageLite, R> ServerCallHandler<Q, R> streaming(StreamingRecipe<Q, R> method) {
-        return ServerCalls.asyncServerStreamingCall((request, observer) -> {
-            var stream = (ServerCallStreamObserver<R>) observer;
-            start(
-                    waitingBytes,
-                    request,
-                    stream,
-                    call ->
-                            method.run(
-                                    request,
-                                    call,
-                                    response -> {
-                                        stream.onNext(response);
-                                        call.awaitUntil(stream::isReady);
-                                    }));
-        });
+        return named(name ->
+                ServerCalls.asyncServerStreamingCall((request, observer) -> {
+                    var stream = (ServerCallStreamObserver<R>) observer;
+                    start(
+                            name,
+                            waitingBytes,
+                            request,
+                            stream,
+                            call ->
+                                    method.run(
+                                            request,
+                                            call,
+                                            response -> {
+                                                stream.onNext(response);
+                                                call.awaitUntil(stream::isReady);
+                                            }));
+                }));
+    }
+
+    /** Gives a handler the name of its method in logs. */
+    private static <Q, R> ServerCallHandler<Q, R> named(
+            Function<String, ServerCallHandler<Q, R>> handler) {
+        return (call, headers) ->
+                handler.apply("Etcd" + call.getMethodDescriptor().getBareMethodName())
+                        .startCall(call, headers);
     }
 
     private void start(
+            String logName,
             Semaphore memory,
             MessageLite request,
             StreamObserver<?> observer,
@@ -116,7 +131,9 @@ public final class RecipeRunner implements AutoCloseable {
             observer.onError(EtcdError.TOO_MANY_REQUESTS.exception());
             return;
         }
-        RecipeCall call = new RecipeCall(kv, leases, watches, CallerIdentity.current());
+        RecipeCall call =
+                new RecipeCall(
+                        kv, leases, watches, new CompositeCall(CallerIdentity.current(), logName));
         var transport = (ServerCallStreamObserver<?>) observer;
         transport.setOnCancelHandler(() -> call.abort(Status.CANCELLED));
         transport.setOnCloseHandler(() -> call.abort(Status.CANCELLED));

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 
 /**
  * The storage keys of one key space. Each starts with the namespace's prefix. Numbers are
@@ -16,6 +17,7 @@ import java.nio.ByteBuffer;
  * 'c' [revision i64][ordinal i32]  KeyChange: the history, which has the only copy of each value
  * 'h' [key]                        KeyChange without key and value: the key's last change
  * 'l' [lease i64]                  LeaseRecord
+ * 'o' [user]                       Int64Value: the number of the user's leases
  * 's'                              KeySpaceState
  * </pre>
  */
@@ -27,6 +29,7 @@ public record KeySpaceLayout(Namespace namespace) {
     private static final byte CHANGE = 'c';
     private static final byte HEAD = 'h';
     private static final byte LEASE = 'l';
+    private static final byte OWNER = 'o';
     private static final byte STATE = 's';
 
     /** The lowest key. As a {@code range_end}, it means that the range has no end. */
@@ -76,6 +79,11 @@ public record KeySpaceLayout(Namespace namespace) {
 
     public Bytes lease(long id) {
         return finish(start(LEASE, Long.BYTES).putLong(id));
+    }
+
+    public Bytes leaseCount(String owner) {
+        byte[] name = owner.getBytes(StandardCharsets.UTF_8);
+        return finish(start(OWNER, name.length).put(name));
     }
 
     public KeyRange leases() {

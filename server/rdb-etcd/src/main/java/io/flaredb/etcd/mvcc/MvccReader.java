@@ -1,6 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.Int64Value;
 import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
@@ -214,6 +215,12 @@ public final class MvccReader {
     /** Returns whether a lease has ended, and remains only until its keys are deleted. */
     public static boolean hasEnded(LeaseRecord lease) {
         return lease.deadline().regionTimeMillis() == 0;
+    }
+
+    /** Returns the number of a user's leases. */
+    public long leaseCount(String owner) {
+        byte[] stored = storage.get(layout.leaseCount(owner));
+        return stored == null ? 0 : parse(Int64Value.parser(), stored).getValue();
     }
 
     /** Visits the live leases. */

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.Int64Value;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeyValue;
@@ -113,6 +114,14 @@ public final class MvccWriter {
 
     public void putLease(long id, LeaseRecord lease) {
         batch.put(layout.lease(id), lease.encode().unsafeArray());
+    }
+
+    public void putLeaseCount(String owner, long count) {
+        if (count > 0) {
+            batch.put(layout.leaseCount(owner), Int64Value.of(count).toByteArray());
+        } else {
+            batch.delete(layout.leaseCount(owner));
+        }
     }
 
     /** Deletes the record of a lease that has no keys. */

@@ -3,12 +3,14 @@ package io.flaredb.etcd.request;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.Command.Extension.Kind;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.BoundedDecoder;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.expiry.DeadlineSource;
@@ -18,6 +20,8 @@ import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /** Turns the requests for etcd key spaces into reads and log entries. Thread-safe. */
 public final class EtcdStoreExtension implements StoreExtension {
@@ -32,6 +36,9 @@ public final class EtcdStoreExtension implements StoreExtension {
 
     private static final BoundedDecoder<KeySpaceRequest> DECODER =
             BoundedDecoder.of(KeySpaceRequest.getDefaultInstance());
+
+    private static final ByteString DENIED =
+            EtcdError.PERMISSION_DENIED.exception().toResponse().toByteString();
 
     private final Semaphore largeReads = new Semaphore(1);
 
@@ -159,13 +166,35 @@ public final class EtcdStoreExtension implements StoreExtension {
             boolean needsStamp,
             ByteString payload) {
         EtcdValidator.checkWriteSize(payload.size());
+        String denial = leaseDenialOf(request);
+        Consumer<String> audit = call.auditDenial(); // the call would retain the request
+
         return new ExtensionOperation.Update(
                 permissions,
                 new Command.Extension(
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
-                result ->
-                        ByteStrings.toProto(
-                                result.details().isEmpty() ? result.retained() : result.details()),
+                result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
+    }
+
+    /** Returns the reason for which the state machine may deny a request, or null if it cannot. */
+    private static @Nullable String leaseDenialOf(KeySpaceRequest request) {
+        return switch (request.getRequestCase()) {
+            case LEASE_REVOKE ->
+                    "does not own the lease " + Long.toHexString(request.getLeaseRevoke().getID());
+            case LEASE_RENEWAL -> "does not own a lease that it renews";
+            default -> null;
+        };
+    }
+
+    private static ByteString responseOf(
+            CommandResult.Opaque result, @Nullable String denial, Consumer<String> audit) {
+        ByteString response =
+                ByteStrings.toProto(
+                        result.details().isEmpty() ? result.retained() : result.details());
+        if (denial != null && response.equals(DENIED)) {
+            audit.accept(denial);
+        }
+        return response;
     }
 }

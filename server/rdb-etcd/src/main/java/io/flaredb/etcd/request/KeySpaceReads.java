@@ -151,6 +151,7 @@ final class KeySpaceReads {
     private void addKeys(
             MvccReader reader, LeaseRecord lease, LeaseTimeToLiveResponse.Builder response) {
         if (!isAccessible(lease)) {
+            call.auditDenial().accept("does not own the lease %x".formatted(response.getID()));
             throw EtcdError.PERMISSION_DENIED.exception();
         }
         ReadBudget budget = newBudget();

@@ -45,6 +45,28 @@ public final class RequestTraits {
         };
     }
 
+    /** Returns the name of the etcd method behind a request, for logs. */
+    public static String logNameOf(KeySpaceRequest request) {
+        return switch (request.getRequestCase()) {
+            case RANGE -> "EtcdRange";
+            case PUT -> "EtcdPut";
+            case DELETE_RANGE -> "EtcdDeleteRange";
+            case TXN -> "EtcdTxn";
+            case COMPACT -> "EtcdCompact";
+            case LEASE_GRANT -> "EtcdLeaseGrant";
+            case LEASE_REVOKE -> "EtcdLeaseRevoke";
+            case LEASE_RENEWAL -> "EtcdLeaseKeepAlive";
+            case LEASE_TIME_TO_LIVE -> "EtcdLeaseTimeToLive";
+            case LEASE_LEASES -> "EtcdLeaseLeases";
+            case HISTORY -> "EtcdWatch";
+            case STATUS, STATE -> "EtcdStatus";
+            case ALARM -> "EtcdAlarm";
+            case HASH -> "EtcdHashKV";
+            case IMPORT_STEP, IMPORT_READ -> "EtcdImport";
+            case DUE_WORK, REQUEST_NOT_SET -> "";
+        };
+    }
+
     static boolean changesAlarm(KeySpaceRequest request) {
         AlarmAction action = request.getAlarm().getAction();
         return action == AlarmAction.ACTIVATE || action == AlarmAction.DEACTIVATE;

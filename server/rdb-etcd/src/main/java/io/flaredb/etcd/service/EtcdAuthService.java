@@ -82,7 +82,7 @@ public final class EtcdAuthService implements BindableService {
                         .asException();
             }
         } catch (StatusException e) {
-            access.audit().denied(context.caller(), "Authenticate", e.getStatus());
+            access.audit().denied(context.caller(), "EtcdAuthenticate", e.getStatus());
             throw e.getStatus().getCode() == Status.Code.UNAVAILABLE
                     ? new EtcdException(e.getStatus())
                     : EtcdError.AUTH_FAILED.exception();

@@ -60,8 +60,7 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
         } catch (StatusException e) {
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
                     && AccessRule.of(method) != AccessRule.PUBLIC) {
-                access.audit()
-                        .denied(caller, String.valueOf(method.getBareMethodName()), e.getStatus());
+                access.audit().denied(caller, "Etcd" + method.getBareMethodName(), e.getStatus());
                 return CallRejector.reject(
                         call, translate(e.getStatus(), caller, authorization != null));
             }

@@ -151,7 +151,13 @@ public final class KeySpaceClient {
     private CompletableFuture<ExtensionResponse> send(
             KeySpaceRequest request, @Nullable RegionContext target, RequestContext context) {
         var envelope =
-                ExtensionRequest.newBuilder().setKey(prefix).setPayload(request.toByteString());
+                ExtensionRequest.newBuilder()
+                        .setKey(prefix)
+                        .setPayload(request.toByteString())
+                        .setLogName(
+                                context instanceof CompositeCall call
+                                        ? call.logName()
+                                        : RequestTraits.logNameOf(request));
         if (target != null) {
             envelope.setContext(target);
         }

@@ -73,7 +73,7 @@ final class WatcherRegistry {
 
     /** Throws a {@link WatchRejectedException} unless the caller may currently read a range. */
     void authorize(KeyRange range) {
-        admission.authorize("Watch", caller, range);
+        admission.authorize("EtcdWatch", caller, range);
     }
 
     private long assignId() {

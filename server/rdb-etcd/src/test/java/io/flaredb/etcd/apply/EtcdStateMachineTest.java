@@ -25,6 +25,7 @@ import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseRenewal;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
@@ -305,6 +306,22 @@ class EtcdStateMachineTest {
 
         apply(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(1)));
         assertThat(apply(grant(3)).hasLeaseGrant()).isTrue();
+    }
+
+    @Test
+    void oneUserCannotTakeAllLeases() {
+        var alice = LeaseCaller.newBuilder().setUser("alice");
+        apply(grant(1).setCaller(alice));
+
+        assertThat(apply(grant(2).setCaller(alice)).getError().getMessage())
+                .contains("user \"alice\" has 1 leases");
+        assertThat(
+                        apply(grant(3).setCaller(LeaseCaller.newBuilder().setUser("bob")))
+                                .hasLeaseGrant())
+                .isTrue();
+        timeMillis += 11_000;
+        apply(expire(1));
+        assertThat(apply(grant(2).setCaller(alice)).hasLeaseGrant()).isTrue();
     }
 
     @Test

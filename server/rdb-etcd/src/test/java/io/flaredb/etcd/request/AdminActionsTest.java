@@ -58,6 +58,7 @@ class AdminActionsTest {
                         ByteString.EMPTY,
                         "root",
                         true,
-                        _ -> true));
+                        _ -> true,
+                        _ -> {}));
     }
 }

@@ -30,15 +30,18 @@ import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseLeasesRequest;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.LockGrpc;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.UnlockRequest;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
@@ -60,6 +63,8 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.logging.Logger;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -209,6 +214,45 @@ class EtcdAccessTest {
         assertThat(LeaseGrpc.newBlockingStub(root).leaseTimeToLive(request).getKeysList())
                 .hasSize(3);
         leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setID(id).build());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void auditsDenialsUnderTheNameOfTheEtcdMethod(boolean forwarded) {
+        String user = "audited-" + forwarded;
+        admin.auth().createUser(user);
+        var channel = connect(forwarded, ca.client(user).channelCredentials());
+        var leases = LeaseGrpc.newBlockingStub(channel);
+        long id =
+                LeaseGrpc.newBlockingStub(connect(false, ca.client("root").channelCredentials()))
+                        .leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build())
+                        .getID();
+        List<String> entries = new CopyOnWriteArrayList<>();
+        Logger audit = Logger.getLogger(AuditLog.LOGGER);
+        audit.setFilter(entry -> entries.add(entry.getMessage()));
+        try {
+            assertDenied(() -> KVGrpc.newBlockingStub(channel).range(get("a").build()));
+            assertDenied(
+                    () -> leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setID(id).build()));
+            assertDenied(() ->
+                    leases.leaseTimeToLive(
+                            LeaseTimeToLiveRequest.newBuilder().setID(id).setKeys(true).build()));
+            assertThatThrownBy(() ->
+                            LockGrpc.newBlockingStub(channel)
+                                    .unlock(
+                                            UnlockRequest.newBuilder()
+                                                    .setKey(copyFromUtf8("a"))
+                                                    .build()))
+                    .hasMessageContaining("permission denied");
+        } finally {
+            audit.setFilter(null);
+        }
+
+        assertThat(entries)
+                .filteredOn(each -> each.contains("event=denied user=" + user))
+                .map(each -> each.replaceAll(".* operation=(\\w+) .*", "$1"))
+                .containsExactly(
+                        "EtcdRange", "EtcdLeaseRevoke", "EtcdLeaseTimeToLive", "EtcdUnlock");
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.flaredb.server.extension;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
@@ -12,10 +13,13 @@ import java.util.function.Predicate;
  * @param isAdmin whether the caller is a node or a cluster administrator, or TLS is off
  * @param isReadable whether the caller may read a key of the extension's key space; it filters keys
  *     that the request does not name
+ * @param auditDenial records a denial that depends on stored data, given a reason that follows the
+ *     name of the caller
  */
 public record ExtensionCall(
         Namespace namespace,
         ByteString payload,
         String user,
         boolean isAdmin,
-        Predicate<Bytes> isReadable) {}
+        Predicate<Bytes> isReadable,
+        Consumer<String> auditDenial) {}

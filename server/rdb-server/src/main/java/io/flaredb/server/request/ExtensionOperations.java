@@ -23,6 +23,7 @@ import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.engine.StorageEngine;
+import io.grpc.Status;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
@@ -54,7 +55,7 @@ final class ExtensionOperations {
     }
 
     private KvOperation<ExtensionResponse> prepare(
-            KvMethod<?, ?> method, ExtensionRequest request, CallerIdentity caller) {
+            KvMethod<ExtensionRequest, ?> method, ExtensionRequest request, CallerIdentity caller) {
         Namespace namespace = Namespace.withPrefix(KvRequestValidator.key(request.getKey()));
         StoreExtension extension = byType.get(namespace.type());
         if (extension == null) {
@@ -62,7 +63,8 @@ final class ExtensionOperations {
                     "extension is \"%s\"; this store has %s"
                             .formatted(namespace.type(), byType.keySet()));
         }
-        Privileges privileges = authorizer.privilegesOf(method, caller);
+        String logName = method.logName(request);
+        Privileges privileges = authorizer.privilegesOf(logName, caller);
         ExtensionOperation operation =
                 extension.prepare(
                         engine,
@@ -71,9 +73,15 @@ final class ExtensionOperations {
                                 request.getPayload(),
                                 caller.userName(),
                                 privileges.isClusterAdmin(),
-                                key -> privileges.allows(KeyAccess.READ, key)));
+                                key -> privileges.allows(KeyAccess.READ, key),
+                                reason ->
+                                        authorizer.deny(
+                                                logName,
+                                                caller,
+                                                Status.PERMISSION_DENIED.withDescription(
+                                                        caller + " " + reason))));
         if (operation.permissions().needsAdmin()) {
-            authorizer.requireClusterAdmin(method, caller);
+            authorizer.requireClusterAdmin(logName, caller);
         }
         KeyScope scope =
                 new KeyScope.Anchored(

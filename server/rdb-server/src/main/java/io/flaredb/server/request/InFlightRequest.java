@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  */
 record InFlightRequest<R>(
         KvMethod<?, R> method,
+        String logName,
         RequestContext context,
         Responder<R> responder,
         RequestMetrics metrics,
@@ -26,6 +27,7 @@ record InFlightRequest<R>(
     InFlightRequest<R> withContext(RequestContext value) {
         return new InFlightRequest<>(
                 method,
+                logName,
                 value,
                 responder,
                 metrics,
@@ -41,6 +43,7 @@ record InFlightRequest<R>(
     InFlightRequest<R> routedBy(RegionRouter router, Bytes key) {
         return new InFlightRequest<>(
                 method,
+                logName,
                 context,
                 responder,
                 metrics,
@@ -78,6 +81,6 @@ record InFlightRequest<R>(
     }
 
     private void logIfSlow(@Nullable Enum<?> error) {
-        slowLog.finish(slowLogStartNanos, method.name(), regionId, context, error);
+        slowLog.finish(slowLogStartNanos, logName, regionId, context, error);
     }
 }

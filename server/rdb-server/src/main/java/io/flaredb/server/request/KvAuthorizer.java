@@ -32,7 +32,7 @@ final class KvAuthorizer {
      *
      * @throws RequestDeniedException if the sender is not a node
      */
-    CallerIdentity onBehalfOf(KvMethod<?, ?> method, CallerIdentity sender, RegionContext target) {
+    CallerIdentity onBehalfOf(String method, CallerIdentity sender, RegionContext target) {
         try {
             return access.onBehalfOf(sender, target.getOnBehalfOf(), target.getOnBehalfOfTokenId());
         } catch (StatusException e) {
@@ -47,8 +47,7 @@ final class KvAuthorizer {
      * @throws RequestDeniedException if the caller's credentials are no longer valid, or it lacks
      *     the permission for any key
      */
-    <R> KvOperation<R> authorize(
-            KvMethod<?, R> method, CallerIdentity caller, KvOperation<R> operation) {
+    <R> KvOperation<R> authorize(String method, CallerIdentity caller, KvOperation<R> operation) {
         if (!access.isEnabled()) {
             return operation;
         }
@@ -73,7 +72,7 @@ final class KvAuthorizer {
      *
      * @throws RequestDeniedException if the caller's credentials are no longer valid
      */
-    Privileges privilegesOf(KvMethod<?, ?> method, CallerIdentity caller) {
+    Privileges privilegesOf(String method, CallerIdentity caller) {
         try {
             return access.privilegesOf(caller);
         } catch (StatusException e) {
@@ -82,19 +81,18 @@ final class KvAuthorizer {
     }
 
     /** Throws {@link RequestDeniedException} unless the caller is a node that acts for itself. */
-    void requireNode(KvMethod<?, ?> method, CallerIdentity caller) {
+    void requireNode(String method, CallerIdentity caller) {
         if (access.isEnabled() && caller.kind() != CallerIdentity.Kind.NODE) {
             throw deny(
                     method,
                     caller,
                     Status.PERMISSION_DENIED.withDescription(
-                            "%s is not a node; only nodes may call %s"
-                                    .formatted(caller, method.name())));
+                            "%s is not a node; only nodes may call %s".formatted(caller, method)));
         }
     }
 
     /** Records that a caller has accessed the lease of another user, and returns the denial. */
-    RequestDeniedException denyLease(KvMethod<?, ?> method, CallerIdentity caller, Bytes leaseId) {
+    RequestDeniedException denyLease(String method, CallerIdentity caller, Bytes leaseId) {
         return deny(
                 method,
                 caller,
@@ -109,14 +107,14 @@ final class KvAuthorizer {
      *
      * @throws RequestDeniedException if it is not
      */
-    void requireClusterAdmin(KvMethod<?, ?> method, CallerIdentity caller) {
+    void requireClusterAdmin(String method, CallerIdentity caller) {
         if (!privilegesOf(method, caller).isClusterAdmin()) {
             throw deny(
                     method,
                     caller,
                     Status.PERMISSION_DENIED.withDescription(
                             "%s is not a cluster administrator; %s needs the admin permission on all keys"
-                                    .formatted(caller, method.name())));
+                                    .formatted(caller, method)));
         }
     }
 
@@ -156,7 +154,7 @@ final class KvAuthorizer {
     }
 
     private void require(
-            KvMethod<?, ?> method,
+            String method,
             CallerIdentity caller,
             Privileges privileges,
             KeyAccess needed,
@@ -212,10 +210,9 @@ final class KvAuthorizer {
                         range.endExclusive().isEmpty() ? "the end" : range.endExclusive());
     }
 
-    private RequestDeniedException deny(
-            KvMethod<?, ?> method, CallerIdentity caller, Status status) {
-        access.audit()
-                .denied(caller, String.valueOf(method.descriptor().getBareMethodName()), status);
+    /** Records a denial, and returns it. */
+    RequestDeniedException deny(String method, CallerIdentity caller, Status status) {
+        access.audit().denied(caller, method, status);
         return new RequestDeniedException(status);
     }
 }

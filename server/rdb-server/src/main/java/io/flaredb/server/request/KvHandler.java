@@ -158,16 +158,18 @@ public final class KvHandler {
     public <Q, R> void execute(
             KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
         RegionContext target = method.context(request);
-        InFlightRequest<R> inFlight = track(method, target.getRegionId(), context, responder);
+        String logName = method.logName(request);
+        InFlightRequest<R> inFlight =
+                track(method, logName, target.getRegionId(), context, responder);
         KvOperation<R> operation;
         try {
             if (!target.getOnBehalfOf().isEmpty()) {
-                CallerIdentity user = authorizer.onBehalfOf(method, context.caller(), target);
+                CallerIdentity user = authorizer.onBehalfOf(logName, context.caller(), target);
                 inFlight = inFlight.withContext(new ForwardedContext(user, context));
             }
             operation =
                     authorizer.authorize(
-                            method,
+                            logName,
                             inFlight.context().caller(),
                             operations.prepare(method, request, inFlight.context().caller()));
         } catch (RuntimeException e) {
@@ -189,7 +191,7 @@ public final class KvHandler {
     public @Nullable RequestFailure findDenial(KvMethod<?, ?> method, CallerIdentity sender) {
         try {
             if (method == KvMethod.EXTENSION_GET || method == KvMethod.EXTENSION_WRITE) {
-                authorizer.requireClusterAdmin(method, sender);
+                authorizer.requireClusterAdmin(method.name(), sender);
             }
             return null;
         } catch (RequestDeniedException e) {
@@ -198,11 +200,16 @@ public final class KvHandler {
     }
 
     private <R> InFlightRequest<R> track(
-            KvMethod<?, R> method, long regionId, RequestContext context, Responder<R> responder) {
+            KvMethod<?, R> method,
+            String logName,
+            long regionId,
+            RequestContext context,
+            Responder<R> responder) {
         RequestMetrics metrics = regionId == 0 ? forwardingMetrics : localMetrics;
         RegionPeer region = regionId == 0 ? null : router.find(regionId);
         return new InFlightRequest<>(
                 method,
+                logName,
                 context,
                 responder,
                 metrics,
@@ -338,7 +345,12 @@ public final class KvHandler {
                 executeInRegion(
                         target,
                         assignedId == null ? operation : operation.withId(assignedId),
-                        track(request.method(), regionId(), request.context(), responder));
+                        track(
+                                request.method(),
+                                request.logName(),
+                                regionId(),
+                                request.context(),
+                                responder));
                 return responder.outcome();
             }
         };

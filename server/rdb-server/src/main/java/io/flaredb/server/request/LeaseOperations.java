@@ -152,7 +152,7 @@ final class LeaseOperations {
                         Bytes stored = engine.getLease(leaseId);
                         LeaseRecord lease = stored == null ? null : LeaseRecord.decode(stored);
                         if (lease != null && !lease.isAccessibleTo(requester)) {
-                            throw authorizer.denyLease(KvMethod.LEASE_GET, caller, leaseId);
+                            throw authorizer.denyLease(KvMethod.LEASE_GET.name(), caller, leaseId);
                         }
                         response.addLeases(ResponseMapper.leaseStatus(lease, region.clock()));
                     }
@@ -162,7 +162,7 @@ final class LeaseOperations {
 
     /** Only for administrators, because a resume key is the ID of any user's lease. */
     private KvOperation<LeaseListResponse> list(LeaseListRequest request, CallerIdentity caller) {
-        authorizer.requireClusterAdmin(KvMethod.LEASE_LIST, caller);
+        authorizer.requireClusterAdmin(KvMethod.LEASE_LIST.name(), caller);
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         String owner = request.hasOwner() ? request.getOwner() : null;
         return new KvOperation.Read<>(
@@ -190,7 +190,7 @@ final class LeaseOperations {
     private KvOperation<LeaseKeysResponse> keys(LeaseKeysRequest request, CallerIdentity caller) {
         Bytes leaseId = leaseId(request.getLeaseId());
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
-        Privileges privileges = authorizer.privilegesOf(KvMethod.LEASE_KEYS, caller);
+        Privileges privileges = authorizer.privilegesOf(KvMethod.LEASE_KEYS.name(), caller);
         return new KvOperation.Read<>(
                 scopeOf(range),
                 request.getSerializedSize(),
@@ -223,13 +223,15 @@ final class LeaseOperations {
 
     /** Returns the name of the caller, or null if the caller may access every lease. */
     private @Nullable String requester(KvMethod<?, ?> method, CallerIdentity caller) {
-        return authorizer.privilegesOf(method, caller).isClusterAdmin() ? null : caller.name();
+        return authorizer.privilegesOf(method.name(), caller).isClusterAdmin()
+                ? null
+                : caller.name();
     }
 
     private CommandResult permitted(
             KvMethod<?, ?> method, CallerIdentity caller, CommandResult result) {
         if (result instanceof CommandResult.LeaseDenied(Bytes leaseId)) {
-            throw authorizer.denyLease(method, caller, leaseId);
+            throw authorizer.denyLease(method.name(), caller, leaseId);
         }
         return result;
     }

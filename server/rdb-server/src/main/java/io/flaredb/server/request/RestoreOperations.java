@@ -66,7 +66,7 @@ final class RestoreOperations {
 
     private KvOperation<ExportExtensionsResponse> exportExtensions(
             ExportExtensionsRequest request, CallerIdentity caller) {
-        authorizer.requireClusterAdmin(KvMethod.EXPORT_EXTENSIONS, caller);
+        authorizer.requireClusterAdmin(KvMethod.EXPORT_EXTENSIONS.name(), caller);
         var _ = regionOf(request.getContext());
         if (request.getContext().getSnapshotTimestamp() == 0) {
             throw new IllegalArgumentException(
@@ -119,7 +119,7 @@ final class RestoreOperations {
 
     private KvOperation<GetRestoreStateResponse> getState(
             GetRestoreStateRequest request, CallerIdentity caller) {
-        authorizer.requireClusterAdmin(KvMethod.GET_RESTORE_STATE, caller);
+        authorizer.requireClusterAdmin(KvMethod.GET_RESTORE_STATE.name(), caller);
         RegionId id = regionOf(request.getContext());
         return new KvOperation.Read<>(
                 new KeyScope.Routing(new KeyScope.Keys(List.of())),
@@ -155,7 +155,7 @@ final class RestoreOperations {
 
     private KvOperation<RestoreRegionResponse> restore(
             RestoreRegionRequest request, CallerIdentity caller) {
-        authorizer.requireClusterAdmin(KvMethod.RESTORE_REGION, caller);
+        authorizer.requireClusterAdmin(KvMethod.RESTORE_REGION.name(), caller);
         RegionId id = regionOf(request.getContext());
         RestoreStep step = stepOf(request);
         int sizeBytes = request.getLoad().getSerializedSize();

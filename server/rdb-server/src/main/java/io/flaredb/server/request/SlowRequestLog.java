@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
 import java.util.Locale;
 import java.util.concurrent.TimeUnit;
@@ -48,7 +49,7 @@ final class SlowRequestLog {
         CallerIdentity caller = context.caller();
         log.log(
                 "slow request: {} {} took {} ms; result {}; sent by {}{}",
-                operation,
+                AuditLog.printable(operation),
                 regionId == 0 ? "(forwarded)" : "in region " + Long.toUnsignedString(regionId),
                 TimeUnit.NANOSECONDS.toMillis(nanos),
                 error == null ? "ok" : error.name().toLowerCase(Locale.ROOT),

@@ -38,13 +38,13 @@ record SnapshotOperations(
         table.register(
                 KvMethod.SNAPSHOT_STEP,
                 (request, caller) -> {
-                    authorizer.requireNode(KvMethod.SNAPSHOT_STEP, caller);
+                    authorizer.requireNode(KvMethod.SNAPSHOT_STEP.name(), caller);
                     KvRequestValidator.range(request.getKey(), ByteString.EMPTY);
                     return new KvOperation.Delegated<>(() -> participant.execute(request));
                 });
     }
 
     private boolean isAdmin(KvMethod<?, ?> method, CallerIdentity caller) {
-        return authorizer.privilegesOf(method, caller).isClusterAdmin();
+        return authorizer.privilegesOf(method.name(), caller).isClusterAdmin();
     }
 }

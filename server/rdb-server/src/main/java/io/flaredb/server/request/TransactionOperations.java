@@ -53,7 +53,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
         table.register(
                 method,
                 (request, caller) -> {
-                    authorizer.requireNode(method, caller);
+                    authorizer.requireNode(method.name(), caller);
                     return entry.apply(request);
                 });
     }
