@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
@@ -17,6 +18,7 @@ import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.Compare;
 import io.flaredb.etcd.proto.DeleteRangeResponse;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -25,6 +27,8 @@ import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdLeaseService;
@@ -35,12 +39,16 @@ import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.request.RequestContext;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -141,6 +149,108 @@ class EtcdServerTest {
         assertThat(deleted.getPrevKvsList())
                 .hasSize(10)
                 .startsWith(limited.getKvsList().toArray(KeyValue[]::new));
+    }
+
+    @Test
+    void deletionWhoseResponseIsTooLargeHasNoEffect() {
+        for (int i = 0; i < 20; i++) {
+            space.kv().put(put("huge/" + i, "v".repeat(1_500_000)).build());
+        }
+
+        assertThatThrownBy(() ->
+                        space.kv().deleteRange(delete("huge/", "huge0").setPrevKv(true).build()))
+                .hasMessageContaining(
+                        "RESOURCE_EXHAUSTED: flaredb: the response would have more than 29360128 bytes");
+        assertThat(space.kv().deleteRange(delete("huge/", "huge0").build()).getDeleted())
+                .isEqualTo(20);
+    }
+
+    @Test
+    void transactionIsLimitedByTheBytesThatItCompares() {
+        for (int i = 0; i < 2; i++) {
+            space.kv().put(put("wide/" + i + "k".repeat(1_400_000), "").build());
+        }
+        var all =
+                Compare.newBuilder()
+                        .setKey(ByteString.copyFromUtf8("wide/"))
+                        .setRangeEnd(ByteString.copyFromUtf8("wide0"))
+                        .setVersion(1)
+                        .build();
+        var txn =
+                TxnRequest.newBuilder()
+                        .addSuccess(RequestOp.newBuilder().setRequestPut(put("compared", "")));
+
+        space.kv().txn(txn.addAllCompare(Collections.nCopies(4, all)).build());
+        assertThatThrownBy(() ->
+                        space.kv().txn(txn.addAllCompare(Collections.nCopies(124, all)).build()))
+                .hasMessageContaining("would read more than 268435456 bytes");
+
+        assertThat(space.kv().range(get("compared").build()).getKvs(0).getVersion()).isOne();
+    }
+
+    @Test
+    void runningReadStopsWhenItsCallerHasGone() {
+        var puts = TxnRequest.newBuilder();
+        for (int i = 0; i < 100; i++) {
+            puts.addSuccessBuilder().setRequestPut(put("gone/" + i, ""));
+        }
+        space.kv().txn(puts.build());
+        var client =
+                new KeySpaceClient(
+                        space.cluster().store().node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        AtomicInteger checks = new AtomicInteger();
+        var leavesDuringTheRead =
+                new RequestContext() {
+                    @Override
+                    public CallerIdentity caller() {
+                        return CallerIdentity.ANONYMOUS;
+                    }
+
+                    @Override
+                    public boolean isCancelled() {
+                        return checks.incrementAndGet() > 50;
+                    }
+                };
+
+        var read =
+                client.readReplica(
+                        KeySpaceRequest.newBuilder().setRange(range("gone/", "gone0")).build(),
+                        leavesDuringTheRead);
+
+        assertThatThrownBy(read::join).hasMessageContaining("CANCELLED");
+    }
+
+    @Test
+    void largeResponseOfAWriteWaitsUntilTheClientReads() {
+        space.kv().put(put("unread", "v".repeat(100_000)).build());
+        var client =
+                new KeySpaceClient(
+                        space.cluster().store().node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        AtomicInteger checks = new AtomicInteger();
+        var stalled =
+                new RequestContext() {
+                    @Override
+                    public CallerIdentity caller() {
+                        return CallerIdentity.ANONYMOUS;
+                    }
+
+                    @Override
+                    public boolean hasResponseCapacity() {
+                        return checks.incrementAndGet() > 10;
+                    }
+                };
+
+        var write =
+                client.execute(
+                        KeySpaceRequest.newBuilder()
+                                .setPut(put("unread", "").setPrevKv(true))
+                                .build(),
+                        stalled);
+
+        assertThat(write.join().getPut().getPrevKv().getValue().size()).isEqualTo(100_000);
+        assertThat(checks).hasValueGreaterThan(10);
     }
 
     @Test

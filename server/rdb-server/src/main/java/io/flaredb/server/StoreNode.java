@@ -142,6 +142,12 @@ public final class StoreNode implements AutoCloseable {
                     options.environment().meterRegistry(), "store", policy::revision);
         }
         this.readPool = new ReadPool(options.readLimits());
+        options.environment()
+                .newMetricGroup()
+                .gauge(
+                        "flaredb.reads.expensive",
+                        "Expensive reads that are running or waiting for their turn",
+                        readPool::expensiveReads);
         this.writeThrottle = new WriteThrottle(options.environment().newMetricGroup());
         this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);

@@ -266,6 +266,7 @@ public final class ApplyBatch implements AutoCloseable {
         if (!committed) {
             leases.discard();
         }
+        executor.close();
         storage.close();
     }
 }

@@ -332,4 +332,9 @@ final class CommandExecutor {
             versions.forEach((key, version) -> emitDelete(index, key, version));
         }
     }
+
+    /** Ends the batch. */
+    void close() {
+        extensions.close();
+    }
 }

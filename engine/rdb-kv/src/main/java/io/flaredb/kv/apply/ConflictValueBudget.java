@@ -11,7 +11,8 @@ import io.flaredb.kv.session.DedupResult;
  * <p>All results stay in memory until the last entry is applied, and a request of a few bytes can
  * conflict with a 4 MiB value. Once the budget is used up, a conflict reports only the version. A
  * client that needs the value can safely send the write again, because a conflict has no effect.
- * The budget affects neither the outcome of a write nor its deduplication record.
+ * The budget affects neither the outcome of a write nor its deduplication record. It also covers
+ * the details of an extension's results.
  *
  * <p>A value shared by several conflicts is counted for each, because each response copies it.
  * Confined to the apply thread.
@@ -28,6 +29,13 @@ final class ConflictValueBudget {
 
     /** Returns the outcome, without its conflict value if that value exceeds the budget. */
     DedupResult limit(DedupResult outcome) {
+        if (outcome
+                instanceof DedupResult.Applied(CommandResult.Opaque(var retained, var details))) {
+            usedBytes += details.size();
+            return usedBytes > MAX_BYTES
+                    ? new DedupResult.Applied(new CommandResult.Opaque(retained, Bytes.EMPTY))
+                    : outcome;
+        }
         if (!(outcome instanceof DedupResult.Applied(CommandResult.Conflict conflict))) {
             return outcome;
         }

@@ -42,6 +42,11 @@ public final class ExtensionExecutors {
                 .execute(index, command);
     }
 
+    /** Ends the batch. */
+    public void close() {
+        started.values().forEach(StateMachineExtension.BatchExecutor::close);
+    }
+
     /** Returns the types of the extensions that this program has. */
     public static Set<String> types() {
         return BY_TYPE.keySet();

@@ -37,5 +37,8 @@ public interface StateMachineExtension {
          * @throws IllegalArgumentException if the command is invalid; it must then have no effect
          */
         CommandResult.Opaque execute(long index, Command.Extension command);
+
+        /** Called after the batch has been committed or discarded. */
+        default void close() {}
     }
 }

@@ -85,7 +85,7 @@ final class StateMachineAdapter<R> implements StateMachine {
             applyBatch(entries);
         }
         // Skipped entries are still in the log, so they count toward compaction.
-        snapshots.applied(skipped, skippedBytes);
+        snapshots.applied(skipped, skippedBytes, 0);
     }
 
     @SuppressWarnings("unchecked") // proposals are the only closures attached to entries
@@ -131,7 +131,9 @@ final class StateMachineAdapter<R> implements StateMachine {
                                 .formatted(region, Long.toUnsignedString(first)),
                         null);
             }
+            long startNanos = System.nanoTime();
             List<R> results = machine.apply(List.copyOf(batch));
+            long applyNanos = System.nanoTime() - startNanos;
             FailPoint.RESPONDING.reached();
             if (results.size() != batch.size()) {
                 throw new IllegalStateException(
@@ -146,7 +148,7 @@ final class StateMachineAdapter<R> implements StateMachine {
                     proposal.complete(results.get(i));
                 }
             }
-            snapshots.applied(batch.size(), batchBytes);
+            snapshots.applied(batch.size(), batchBytes, applyNanos);
         } catch (RuntimeException | Error e) {
             for (@Nullable Proposal<R> proposal : proposals) {
                 if (proposal != null) {

@@ -36,6 +36,14 @@ public final class SnapshotManager implements SnapshotStorage {
     /** The number of applied bytes that triggers log compaction regardless of the entry count. */
     static final long COMPACTION_THRESHOLD_BYTES = 64L << 20;
 
+    /**
+     * Slow entries also trigger compaction, because a restart would take as long to apply them
+     * again.
+     */
+    private static final long MAX_REPLAY_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+    private static final long SLOW_ENTRY_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
     /** On a small disk, the threshold is the disk's capacity divided by this number. */
     private static final int THRESHOLDS_PER_DISK = 32;
 
@@ -66,6 +74,7 @@ public final class SnapshotManager implements SnapshotStorage {
     private boolean snapshotRequested;
     private long entriesSinceSnapshot;
     private long bytesSinceSnapshot;
+    private long slowNanosSinceSnapshot;
 
     /**
      * Creates the snapshot storage of one region.
@@ -112,8 +121,9 @@ public final class SnapshotManager implements SnapshotStorage {
     }
 
     /** Records applied entries and requests a snapshot when a threshold is reached. */
-    public void applied(int entries, long bytes) {
+    public void applied(int entries, long bytes, long nanos) {
         synchronized (this) {
+            slowNanosSinceSnapshot += Math.max(0, nanos - entries * SLOW_ENTRY_NANOS);
             entriesSinceSnapshot += entries;
             bytesSinceSnapshot += bytes;
             if (exceedsThreshold(1)) {
@@ -143,6 +153,7 @@ public final class SnapshotManager implements SnapshotStorage {
             snapshotRequested = true;
             entriesSinceSnapshot = 0;
             bytesSinceSnapshot = 0;
+            slowNanosSinceSnapshot = 0;
             // Use another thread, because JRaft would wait for the apply thread.
             JRaftExecutors.of(options.role()).execute(snapshotTask);
         }
@@ -150,7 +161,8 @@ public final class SnapshotManager implements SnapshotStorage {
 
     private boolean exceedsThreshold(int factor) {
         return entriesSinceSnapshot / factor >= options.snapshotAfterEntries()
-                || bytesSinceSnapshot / factor >= thresholdBytes;
+                || bytesSinceSnapshot / factor >= thresholdBytes
+                || slowNanosSinceSnapshot / factor >= MAX_REPLAY_NANOS;
     }
 
     public synchronized void onSnapshotFinished() {

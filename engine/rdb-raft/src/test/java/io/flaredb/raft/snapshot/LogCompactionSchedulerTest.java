@@ -3,9 +3,12 @@ package io.flaredb.raft.snapshot;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.storage.RegionId;
 import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -62,6 +65,26 @@ class LogCompactionSchedulerTest {
         writeUntilCompacted();
 
         assertThat(isCompacted(OTHER)).isFalse();
+    }
+
+    @Test
+    @SuppressWarnings("NullAway") // no snapshot is fetched
+    void compactsAShortLogThatIsSlowToApply() {
+        var snapshots =
+                new SnapshotManager(
+                        BUSY,
+                        cluster.store(1).engine.replicas(),
+                        RaftOptions.defaults(1, 1),
+                        null,
+                        new LogCompactionScheduler(),
+                        _ -> {});
+        CompletableFuture<Boolean> requested = new CompletableFuture<>();
+        snapshots.setSnapshotTask(() -> requested.complete(true));
+
+        snapshots.applied(1, 1, TimeUnit.SECONDS.toNanos(6));
+        snapshots.applied(1, 1, TimeUnit.SECONDS.toNanos(6));
+
+        assertThat(requested).succeedsWithin(TestCluster.DEADLINE);
     }
 
     /** Writes slightly less than the busy region's own compaction threshold. */

@@ -50,6 +50,18 @@ public final class ExtensionBatch implements ExtensionReader {
         }
     }
 
+    /** Returns a batch on top of this one. Its changes take effect only through {@link #addAll}. */
+    public ExtensionBatch newChild() {
+        return new ExtensionBatch(this);
+    }
+
+    /** Takes over the changes of a {@link #newChild child}. */
+    public void addAll(ExtensionBatch child) {
+        child.deleted.ranges().forEach(this::deleteRange);
+        changes.putAll(child.changes);
+        sizeBytes += child.sizeBytes;
+    }
+
     /** Adds the changes to the writes of a commit. */
     void addTo(WriteSet writes) {
         deleted.ranges()

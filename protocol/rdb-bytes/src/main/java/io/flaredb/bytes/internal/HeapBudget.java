@@ -3,10 +3,10 @@ package io.flaredb.bytes.internal;
 /**
  * Divides the heap among the queues and caches of a store.
  *
- * <p>From a heap of 512 MiB, the budgets total at most three quarters of it. The rest is for the
- * state of regions, sessions and connections, for the garbage collector, and for the requests that
- * a full budget still admits to guarantee progress. A new budget must therefore take its share from
- * the others.
+ * <p>From a heap of 512 MiB, the budgets total at most seven eighths of it, of which the two for
+ * messages are mostly direct memory. The rest is for the state of regions, sessions and
+ * connections, for the garbage collector, and for the requests that a full budget still admits to
+ * guarantee progress. A new budget must therefore take its share from the others.
  */
 public enum HeapBudget {
     /**
@@ -31,7 +31,7 @@ public enum HeapBudget {
     FORWARDED_REQUESTS(32, 0, 64),
 
     /** Log entries that followers have received but not applied. */
-    UNAPPLIED_ENTRIES(8, 0, Integer.MAX_VALUE),
+    UNAPPLIED_ENTRIES(16, 32, Integer.MAX_VALUE),
 
     /**
      * The drain threshold of the write buffer, which can grow to six times that during a write
@@ -61,13 +61,19 @@ public enum HeapBudget {
     HISTORY_CACHE(32, 0, 32),
 
     /** The nearest deadlines of keys and leases. */
-    EXPIRY_QUEUES(16, 0, 256),
+    EXPIRY_QUEUES(32, 0, 256),
 
     /** The index from leases to their keys. */
     ATTACHED_KEYS(64, 0, 128),
 
     /** Requests that wait for the lookup or the release of a lease. */
-    LEASE_WAITS(64, 0, 32);
+    LEASE_WAITS(64, 0, 32),
+
+    /** The responses, watched revisions and log entries of the etcd API that exceed a page. */
+    ETCD_LARGE_REQUESTS(5, 0, 1_024),
+
+    /** The Lock and Election calls of the etcd API. */
+    ETCD_LOCKS(42, 0, 48);
 
     private final int divisor;
     private final long minBytes;

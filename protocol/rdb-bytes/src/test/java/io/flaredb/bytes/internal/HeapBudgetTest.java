@@ -2,6 +2,7 @@ package io.flaredb.bytes.internal;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.EnumSet;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -9,13 +10,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class HeapBudgetTest {
     @ParameterizedTest
-    @CsvSource({"256, 95", "384, 80", "512, 75", "1024, 75", "4096, 75", "65536, 75"})
-    void budgetsTogetherFitIntoTheHeap(long heapMebibytes, int maxPercent) {
+    @CsvSource({"384, 96", "512, 87.5", "1024, 87.5", "4096, 87.5", "65536, 75"})
+    void budgetsTogetherFitIntoTheHeap(long heapMebibytes, double maxPercent) {
         long heap = heapMebibytes << 20;
 
         long total = Stream.of(HeapBudget.values()).mapToLong(budget -> budget.bytesOf(heap)).sum();
 
-        assertThat(total).isLessThanOrEqualTo(heap * maxPercent / 100);
+        assertThat(total).isLessThanOrEqualTo((long) (heap * maxPercent / 100));
     }
 
     @ParameterizedTest
@@ -23,5 +24,17 @@ class HeapBudgetTest {
     void requestsThatAStoreForwardsToItselfFitTwice(long heap) {
         assertThat(2 * HeapBudget.FORWARDED_REQUESTS.bytesOf(heap))
                 .isLessThanOrEqualTo(HeapBudget.CLIENT_MESSAGES.bytesOf(heap));
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {256L << 20, 512L << 20, 4L << 30})
+    void budgetsWithoutMessageBuffersLeaveAQuarterOfTheHeap(long heap) {
+        var messages = EnumSet.of(HeapBudget.CLIENT_MESSAGES, HeapBudget.PEER_MESSAGES);
+
+        assertThat(
+                        EnumSet.complementOf(messages).stream()
+                                .mapToLong(budget -> budget.bytesOf(heap))
+                                .sum())
+                .isLessThanOrEqualTo(heap * 3 / 4);
     }
 }

@@ -23,7 +23,7 @@ public final class Deadline {
 
     /**
      * Returns a deadline that also expires when the operation is cancelled. The operation then
-     * starts no further attempt, and abandons the current one at its per-attempt timeout.
+     * starts no further attempt, and abandons the current one.
      *
      * @param cancelled must be thread-safe and must not block
      */
@@ -33,7 +33,16 @@ public final class Deadline {
 
     /** Returns the remaining time, which is zero or negative once the deadline has expired. */
     public long remainingNanos() {
-        return cancelled != null && cancelled.getAsBoolean() ? 0 : atNanos - System.nanoTime();
+        return isCancelled() ? 0 : atNanos - System.nanoTime();
+    }
+
+    /** Returns whether the deadline can expire early. */
+    public boolean isCancellable() {
+        return cancelled != null;
+    }
+
+    public boolean isCancelled() {
+        return cancelled != null && cancelled.getAsBoolean();
     }
 
     public boolean isExpired() {

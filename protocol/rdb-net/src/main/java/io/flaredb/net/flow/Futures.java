@@ -7,6 +7,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -104,5 +106,27 @@ public final class Futures {
         return "0".equals(System.getProperty(COMMON_PARALLELISM)) // getParallelism() reports 1
                 ? new CompletableFuture<Void>().defaultExecutor()
                 : ForkJoinPool.commonPool();
+    }
+
+    /**
+     * Completes once a condition holds. It is checked every 20 ms, on any thread.
+     *
+     * @param condition must hold eventually, and must not block or throw
+     */
+    public static CompletableFuture<Boolean> poll(BooleanSupplier condition) {
+        CompletableFuture<Boolean> met = new CompletableFuture<>();
+        pollLater(condition, met);
+        return met;
+    }
+
+    private static void pollLater(BooleanSupplier condition, CompletableFuture<Boolean> met) {
+        CompletableFuture.delayedExecutor(20, TimeUnit.MILLISECONDS, ForkJoinPool.commonPool())
+                .execute(() -> {
+                    if (condition.getAsBoolean()) {
+                        met.complete(true);
+                    } else {
+                        pollLater(condition, met);
+                    }
+                });
     }
 }

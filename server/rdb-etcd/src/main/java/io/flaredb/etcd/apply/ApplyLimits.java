@@ -1,29 +1,44 @@
 package io.flaredb.etcd.apply;
 
+import io.flaredb.etcd.mvcc.Payloads;
+
 /**
  * Bounds the memory and the time of a log entry. All replicas must use the same values.
  *
- * @param entryBytes the memory of an {@link EntryAllowance}
- * @param entryKeys the keys that the comparisons and deletions of an entry may read
- * @param scannedKeys the keys that the ranges of a batch scan before they are left to a replay
- * @param responseBytes the same for the size of one response
- * @param batchResponseBytes the same for all responses of a batch
+ * @param changedBytes the memory for the changes of an expensive write, or of the leases that an
+ *     entry ends
+ * @param readBytes the cost of the reads of an expensive write
+ * @param commandBytes the reads and changes of any other write, in addition to a multiple of its
+ *     size
+ * @param sharedBytes the amount by which those writes of one entry may exceed that together
+ * @param responseBytes the size of a write's response
+ * @param responseReadBytes the cost of the reads for the responses of a batch; further ones are
+ *     left to a replay
  * @param sweepChanges the changes that one step of a sweep reads
  * @param sweepBytes the size of these changes
  * @param leases the maximum number of leases in a key space
  */
 record ApplyLimits(
-        long entryBytes,
-        int entryKeys,
-        int scannedKeys,
+        long changedBytes,
+        long readBytes,
+        int commandBytes,
+        int sharedBytes,
         int responseBytes,
-        int batchResponseBytes,
+        int responseReadBytes,
         int sweepChanges,
         int sweepBytes,
         int leases) {
     static final ApplyLimits DEFAULT =
             new ApplyLimits(
-                    96 << 20, 1_000_000, 50_000, 2 << 20, 16 << 20, 4_096, 8 << 20, 1_000_000);
+                    96 << 20,
+                    256 << 20,
+                    160 << 10,
+                    4 << 20,
+                    Payloads.MAX_RESPONSE_BYTES,
+                    16 << 20,
+                    4_096,
+                    8 << 20,
+                    1_000_000);
 
     /** Returns the maximum for a user who is not a cluster administrator. */
     int leasesPerUser() {

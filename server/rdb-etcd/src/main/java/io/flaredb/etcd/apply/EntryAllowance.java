@@ -1,46 +1,83 @@
 package io.flaredb.etcd.apply;
 
-import com.google.protobuf.ByteString;
-import io.flaredb.etcd.mvcc.EtcdError;
-import io.flaredb.etcd.mvcc.EtcdException;
-import io.flaredb.etcd.mvcc.KeyVersion;
-import io.flaredb.etcd.mvcc.ReadBudget;
-import java.util.function.Function;
+import io.flaredb.etcd.mvcc.ByteLimit;
+import io.flaredb.kv.transaction.BlockedException;
+import java.util.function.LongConsumer;
 
 /**
  * Bounds the memory and the work of one log entry beyond its own size. A small request can delete a
  * range, copy stored values or compare many keys, and an entry that exhausted the heap would do so
  * on every replica, again after each restart.
+ *
+ * <p>Each write has a small allowance that other commands cannot use up. A write that needs more
+ * has no effect, and is proposed again as an <i>expensive</i> write, of which an entry executes
+ * one.
  */
 final class EntryAllowance {
-    /** The heap for the records of one deleted key, in addition to the copies of the key. */
-    private static final int DELETION_BYTES = 640;
+    /** Ends a write that must be proposed again as an expensive one. */
+    static final class ExpensiveWriteException extends RuntimeException {
+        private static final long serialVersionUID = 1;
 
-    /** A deletion holds its key in the list of keys, the head, the change and the attachment. */
-    private static final int KEY_COPIES = 5;
+        ExpensiveWriteException() {
+            super(null, null, false, false);
+        }
+    }
 
-    /** A value that a put keeps is read, encoded, and written to RocksDB. */
-    private static final int VALUE_COPIES = 3;
+    /** The limits of one write. */
+    record Meters(LongConsumer readBytes, LongConsumer changedBytes) {}
+
+    /** Covers the reads and copies of the keys and values that a request itself contains. */
+    private static final int BYTES_PER_REQUEST_BYTE = 8;
 
     private final ApplyLimits limits;
-    private final ReadBudget scans;
+    private final LongConsumer memory;
+    private long sharedBytes;
     private long usedBytes;
 
-    EntryAllowance(ApplyLimits limits) {
+    /**
+     * @param memory is told the memory of large changes
+     */
+    EntryAllowance(ApplyLimits limits, LongConsumer memory) {
         this.limits = limits;
-        this.scans = new ReadBudget(limits.entryKeys(), Long.MAX_VALUE);
+        this.memory = memory;
+        this.sharedBytes = limits.sharedBytes();
     }
 
-    static long costOfDeleting(ByteString key) {
-        return DELETION_BYTES + (long) KEY_COPIES * key.size();
+    Meters forOrdinaryWrite(int requestBytes) {
+        long[] ownBytes = {limits.commandBytes() + (long) BYTES_PER_REQUEST_BYTE * requestBytes};
+        LongConsumer both =
+                bytes -> {
+                    long own = Math.min(bytes, ownBytes[0]);
+                    ownBytes[0] -= own;
+                    sharedBytes -= bytes - own;
+                    if (own < bytes && sharedBytes < 0) {
+                        throw new ExpensiveWriteException();
+                    }
+                };
+        return new Meters(both, both);
     }
 
-    static long costOfKeeping(KeyVersion version) {
-        return (long) VALUE_COPIES * version.change().getValueSize();
+    /** Throws {@link BlockedException} if the write needs another entry. */
+    Meters forExpensiveWrite() {
+        if (usedBytes > limits.sharedBytes()) {
+            throw new BlockedException();
+        }
+        exhaust();
+        return new Meters(
+                ByteLimit.rejecting(
+                        limits.readBytes(),
+                        "the write would read",
+                        "use fewer or smaller ranges, or compact the deleted keys"),
+                ByteLimit.rejecting(
+                                limits.changedBytes(),
+                                "the deletions and the kept values of the write would take",
+                                "use smaller ranges or transactions")
+                        .andThen(memory));
     }
 
+    /** Returns the memory that is left for deleting the keys of leases. */
     long remainingBytes() {
-        return Math.max(0, limits.entryBytes() - usedBytes);
+        return Math.max(0, limits.changedBytes() - usedBytes);
     }
 
     boolean hasUsedMemory() {
@@ -49,32 +86,11 @@ final class EntryAllowance {
 
     void use(long sizeBytes) {
         usedBytes += sizeBytes;
+        memory.accept(sizeBytes);
     }
 
-    /** Like {@link #use}, but throws an {@link EtcdException} if the memory is not available. */
-    void reserve(long sizeBytes) {
-        if (sizeBytes > limits.entryBytes()) {
-            throw EtcdException.limitExceeded(
-                    "the request deletes too many keys or keeps too many values; it may use %d bytes of memory; use smaller ranges or transactions"
-                            .formatted(limits.entryBytes()));
-        }
-        if (sizeBytes > remainingBytes()) {
-            throw EtcdError.TOO_MANY_REQUESTS.exception();
-        }
-        use(sizeBytes);
-    }
-
-    /** Runs the checks of a request, and throws an {@link EtcdException} if they read too much. */
-    <T> T scan(Function<ReadBudget, T> checks) {
-        long before = scans.remainingKeys();
-        try {
-            return checks.apply(scans);
-        } catch (ReadBudget.ExceededException _) {
-            throw before > limits.entryKeys() / 2
-                    ? EtcdException.limitExceeded(
-                            "the comparisons and deletions of the request read too many keys; the maximum is %d, including deleted keys until a compaction; use smaller ranges"
-                                    .formatted(limits.entryKeys()))
-                    : EtcdError.TOO_MANY_REQUESTS.exception();
-        }
+    /** Leaves the remaining leases and expensive writes to later entries. */
+    void exhaust() {
+        usedBytes = limits.changedBytes();
     }
 }

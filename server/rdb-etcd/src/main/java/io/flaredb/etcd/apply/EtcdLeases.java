@@ -5,6 +5,7 @@ import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -13,6 +14,7 @@ import io.flaredb.etcd.proto.LeaseRenewal;
 import io.flaredb.etcd.proto.RenewedLeases;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.util.ArrayList;
 import java.util.List;
@@ -81,7 +83,7 @@ final class EtcdLeases {
             throw EtcdError.LEASE_NOT_FOUND.exception();
         }
         if (!tryEnd(id, lease)) {
-            throw EtcdError.TOO_MANY_REQUESTS.exception();
+            throw new BlockedException(); // the leader proposes it again
         }
     }
 
@@ -126,6 +128,9 @@ final class EtcdLeases {
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
         EntryAllowance allowance = update.allowance();
+        if (allowance.remainingBytes() == 0) {
+            return false;
+        }
         List<ByteString> keys = new ArrayList<>();
         long[] sizeBytes = {0};
         update.reader()
@@ -133,11 +138,13 @@ final class EtcdLeases {
                         id,
                         key -> {
                             keys.add(key);
-                            sizeBytes[0] += EntryAllowance.costOfDeleting(key);
+                            sizeBytes[0] += TxnRunner.costOfDeleting(key);
                             return sizeBytes[0] <= allowance.remainingBytes();
                         });
         boolean isComplete = keys.isEmpty() || sizeBytes[0] <= allowance.remainingBytes();
         if (!isComplete && allowance.hasUsedMemory()) {
+            allowance.exhaust(); // or each further command could repeat the scan
+
             return false;
         }
         allowance.use(sizeBytes[0]);

@@ -3,11 +3,13 @@ package io.flaredb.etcd.apply;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
-import io.flaredb.etcd.mvcc.ReadBudget;
+import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.kv.command.Command;
@@ -20,6 +22,8 @@ import io.flaredb.storage.engine.StorageBatch;
 
 /** Executes the log entries of etcd key spaces. Thread-safe. */
 public final class EtcdStateMachine implements StateMachineExtension {
+    private static final int MAX_DETAILS_BYTES = 2 << 20;
+
     private final ApplyLimits limits;
 
     public EtcdStateMachine() {
@@ -68,22 +72,31 @@ public final class EtcdStateMachine implements StateMachineExtension {
     private static final class Executor implements BatchExecutor {
         private final StorageBatch batch;
         private final ApplyLimits limits;
-        private long responseBytes;
-        private long scannedKeys;
+        private final ByteLimit responseReads;
+        private final LargeRequestMemory.Reservation memory =
+                LargeRequestMemory.OF_PROCESS.newReservation();
         private long entryIndex = -1;
         private EntryAllowance allowance;
 
         Executor(StorageBatch batch, ApplyLimits limits) {
             this.batch = batch;
             this.limits = limits;
-            this.allowance = new EntryAllowance(limits);
+            this.responseReads =
+                    new ByteLimit(
+                            limits.responseReadBytes(), TxnRunner.ResponseOmittedException::new);
+            this.allowance = new EntryAllowance(limits, memory::add);
+        }
+
+        @Override
+        public void close() {
+            memory.close();
         }
 
         @Override
         public CommandResult.Opaque execute(long index, Command.Extension command) {
             if (index != entryIndex) {
                 entryIndex = index;
-                allowance = new EntryAllowance(limits);
+                allowance = new EntryAllowance(limits, memory::add);
             }
             KeySpaceRequest request =
                     Payloads.parse(
@@ -100,6 +113,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 return result;
             } catch (EtcdException e) {
                 return retain(e.toResponse());
+            } catch (EntryAllowance.ExpensiveWriteException _) {
+                return retain(KeySpaceResponse.newBuilder().setIsExpensive(true).build());
             }
         }
 
@@ -142,15 +157,17 @@ public final class EtcdStateMachine implements StateMachineExtension {
         /** A large response is left to a replay on a read thread, which only the leader runs. */
         private CommandResult.Opaque write(KeySpaceRequest request, KeySpaceUpdate update) {
             long revision = update.state().getRevision();
-            long remainingBytes = Math.max(0, limits.batchResponseBytes() - responseBytes);
-            ReadBudget budget =
-                    new ReadBudget(
-                            limits.scannedKeys() - scannedKeys,
-                            Math.min(limits.responseBytes(), remainingBytes));
-            KeySpaceResponse response = update.write(request, budget);
-            scannedKeys = limits.scannedKeys() - budget.remainingKeys();
-            Bytes details = response == null ? Bytes.EMPTY : encode(response);
-            responseBytes += details.size();
+            KeySpaceResponse response =
+                    update.write(
+                            request,
+                            request.getIsExpensive()
+                                    ? allowance.forExpensiveWrite()
+                                    : allowance.forOrdinaryWrite(request.getSerializedSize()),
+                            responseReads);
+            Bytes details =
+                    response == null || response.getSerializedSize() > MAX_DETAILS_BYTES
+                            ? Bytes.EMPTY
+                            : encode(response);
             return new CommandResult.Opaque(
                     encode(KeySpaceResponse.newBuilder().setReplayRevision(revision).build()),
                     details);

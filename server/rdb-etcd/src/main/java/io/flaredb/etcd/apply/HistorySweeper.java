@@ -62,7 +62,7 @@ final class HistorySweeper {
                         ChangePosition.after(target),
                         change -> {
                             changes.add(change);
-                            sizeBytes[0] += change.getKey().size() + change.getValueSize();
+                            sizeBytes[0] += change.getKey().size() + change.getValue().size();
                             return hasRoom.getAsBoolean();
                         });
         changes.forEach(change -> update.writer().sweep(change, target));

@@ -1,29 +1,25 @@
 package io.flaredb.etcd.apply;
 
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
-import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.MvccWriter;
-import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
-import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.storage.engine.ExtensionBatch;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionVariable;
-import java.util.Objects;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The execution of one command in a key space. A command throws {@link EtcdException} only before
- * its first change.
- */
+/** The execution of one command in a key space. A command that throws has no effect. */
 final class KeySpaceUpdate {
     private final StorageBatch batch;
     private final ApplyLimits limits;
@@ -83,10 +79,19 @@ final class KeySpaceUpdate {
         }
     }
 
-    /** Executes a put, a deletion or a transaction. Returns null if the response is too large. */
-    @Nullable KeySpaceResponse write(KeySpaceRequest request, ReadBudget budget) {
+    /**
+     * Executes a put, a deletion or a transaction. Returns null if the response is left to a
+     * replay.
+     *
+     * @param responseReads is charged for the reads that only the response needs
+     */
+    @Nullable KeySpaceResponse write(
+            KeySpaceRequest request, EntryAllowance.Meters meters, LongConsumer responseReads) {
         long revision = state.getRevision();
-        TxnPlan plan = allowance.scan(scans -> TxnPlan.of(request, reader(), revision, scans));
+        ExtensionBatch changes = batch.extensions().newChild();
+        MvccWriter tentative = new MvccWriter(changes, reader().layout());
+        MvccReader metered = tentative.reader().metered(meters.readBytes());
+        TxnPlan plan = TxnPlan.of(request, metered, revision);
         if (request.hasPut()) { // etcd checks the lease first only outside a transaction
             checkLease(request.getPut());
         }
@@ -95,10 +100,16 @@ final class KeySpaceUpdate {
             checkLease(operation.getRequestPut());
         });
         plan.checkRevisions(state.getCompactRevision(), revision);
-        allowance.reserve(allowance.scan(scans -> memoryOf(plan, scans)));
-
-        TxnRunner runner = new TxnRunner(reader(), writer, revision, budget);
+        TxnRunner runner =
+                new TxnRunner(
+                        metered,
+                        tentative.reader().metered(responseReads),
+                        tentative,
+                        revision,
+                        ByteLimit.ofResponse(limits.responseBytes()),
+                        meters.changedBytes());
         KeySpaceResponse response = runner.run(request, plan);
+        batch.extensions().addAll(changes);
         state.setRevision(runner.revision());
         return response;
     }
@@ -114,32 +125,5 @@ final class KeySpaceUpdate {
                 && reader().get(put.getKey(), ChangePosition.after(state.getRevision())) == null) {
             throw EtcdError.KEY_NOT_FOUND.exception();
         }
-    }
-
-    /** Stops counting beyond the limit of an entry. */
-    private long memoryOf(TxnPlan plan, ReadBudget scans) {
-        ChangePosition before = ChangePosition.after(state.getRevision());
-        long[] sizeBytes = {0};
-        plan.forEachOperation(operation -> {
-            PutRequest put = operation.getRequestPut();
-            if (put.getIgnoreValue()) {
-                sizeBytes[0] +=
-                        EntryAllowance.costOfKeeping(
-                                Objects.requireNonNull(reader().get(put.getKey(), before)));
-            }
-            DeleteRangeRequest delete = operation.getRequestDeleteRange();
-            if (!delete.getRangeEnd().isEmpty()) {
-                reader().scan(
-                                delete.getKey(),
-                                delete.getRangeEnd(),
-                                before,
-                                scans,
-                                each -> {
-                                    sizeBytes[0] += EntryAllowance.costOfDeleting(each.key());
-                                    return sizeBytes[0] <= limits.entryBytes();
-                                });
-            }
-        });
-        return sizeBytes[0];
     }
 }

@@ -30,13 +30,14 @@ record ContenderQueue(RecipeCall call, ByteString name) {
     /**
      * A key in the queue.
      *
+     * @param hasValue whether the key has the requested value
      * @param header that of the transaction that has created or found the key
      * @param isHolder whether no key preceded it then
      */
     record Contender(
             ByteString key,
             long createRevision,
-            ByteString value,
+            boolean hasValue,
             ResponseHeader header,
             boolean isHolder) {}
 
@@ -102,7 +103,7 @@ record ContenderQueue(RecipeCall call, ByteString name) {
         return new Contender(
                 key,
                 own.getCreateRevision(),
-                own.getValue(),
+                own.getValue().equals(value),
                 response.getHeader(),
                 holder.getCreateRevision() == own.getCreateRevision());
     }

@@ -65,7 +65,7 @@ public final class EtcdElectionService implements BindableService {
                         .setRev(own.createRevision())
                         .setLease(lease)
                         .build();
-        if (!own.value().equals(request.getValue())) {
+        if (!own.hasValue()) {
             try {
                 var _ = setValue(leader, request.getValue(), call);
             } catch (EtcdException e) {

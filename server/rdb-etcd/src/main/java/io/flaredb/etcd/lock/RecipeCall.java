@@ -11,14 +11,17 @@ import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.service.CompositeCall;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
@@ -35,22 +38,64 @@ final class RecipeCall {
 
     private static final long RETRY_DELAY_MILLIS = 100;
 
+    /** The fixed overhead of a call covers a response of this size. */
+    private static final int UNCOUNTED_BYTES = 1_024;
+
     private final EtcdKvService kv;
     private final EtcdLeaseService leases;
     private final EtcdWatchDispatcher watches;
     private final RequestContext context;
+    private final RequestContext readContext;
+    private final Semaphore memory;
     private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
     private volatile @Nullable Thread waiter;
+    private int requestBytes;
+    private int reservedBytes;
 
     RecipeCall(
             EtcdKvService kv,
             EtcdLeaseService leases,
             EtcdWatchDispatcher watches,
-            RequestContext context) {
+            CallerIdentity caller,
+            String logName,
+            Semaphore memory) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
-        this.context = context;
+        this.memory = memory;
+        this.context = new CompositeCall(caller, logName, () -> false);
+        this.readContext = new CompositeCall(caller, logName, () -> abortStatus.get() != null);
+    }
+
+    /** Reserves the memory of the call itself. Call it first. */
+    void holdRequest(int sizeBytes) {
+        requestBytes = sizeBytes;
+        hold(0);
+    }
+
+    /**
+     * Reserves memory for stored keys and values. A call keeps only the last ones that it has read.
+     */
+    void hold(int sizeBytes) {
+        int growthBytes =
+                requestBytes + (sizeBytes > UNCOUNTED_BYTES ? 2 * sizeBytes : 0) - reservedBytes;
+        if (growthBytes > 0) {
+            if (!memory.tryAcquire(growthBytes)) {
+                throw EtcdError.TOO_MANY_REQUESTS.exception();
+            }
+            reservedBytes += growthBytes;
+        }
+    }
+
+    /**
+     * Releases the memory once the transport has sent the last response, or the call is aborted.
+     */
+    void releaseAfterClose() {
+        waiter = Thread.currentThread();
+        while (abortStatus.get() == null) {
+            LockSupport.park(this);
+        }
+        memory.release(reservedBytes);
     }
 
     /** Returns an error that etcd reports with the code UNKNOWN. */
@@ -78,8 +123,9 @@ final class RecipeCall {
     }
 
     RangeResponse range(RangeRequest.Builder request) {
-        var response = kv.range(request.build(), context);
+        var response = kv.range(request.build(), readContext);
         await(response);
+        hold(join(response).getSerializedSize());
         return join(response);
     }
 

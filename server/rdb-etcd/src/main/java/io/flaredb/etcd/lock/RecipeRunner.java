@@ -2,10 +2,8 @@ package io.flaredb.etcd.lock;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.service.CallBinder;
-import io.flaredb.etcd.service.CompositeCall;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.StreamTerminator;
@@ -31,6 +29,12 @@ public final class RecipeRunner implements AutoCloseable {
     /** A call holds its name in the request, in its key and in both ends of a range. */
     private static final int REQUEST_COPIES = 4;
 
+    // All key spaces share the heap.
+    private static final Semaphore WAITING_BYTES =
+            new Semaphore((int) HeapBudget.ETCD_LOCKS.bytes() / 3 * 2);
+    private static final Semaphore OTHER_BYTES =
+            new Semaphore((int) HeapBudget.ETCD_LOCKS.bytes() / 3);
+
     private final EtcdKvService kv;
     private final EtcdLeaseService leases;
     private final EtcdWatchDispatcher watches;
@@ -43,16 +47,20 @@ public final class RecipeRunner implements AutoCloseable {
     private volatile boolean closed;
 
     public RecipeRunner(EtcdKvService kv, EtcdLeaseService leases, EtcdWatchDispatcher watches) {
-        this(kv, leases, watches, Math.toIntExact(HeapBudget.LEASE_WAITS.bytes()));
+        this(kv, leases, watches, WAITING_BYTES, OTHER_BYTES);
     }
 
     RecipeRunner(
-            EtcdKvService kv, EtcdLeaseService leases, EtcdWatchDispatcher watches, int maxBytes) {
+            EtcdKvService kv,
+            EtcdLeaseService leases,
+            EtcdWatchDispatcher watches,
+            Semaphore waitingBytes,
+            Semaphore otherBytes) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
-        this.waitingBytes = new Semaphore(maxBytes);
-        this.otherBytes = new Semaphore(maxBytes);
+        this.waitingBytes = waitingBytes;
+        this.otherBytes = otherBytes;
     }
 
     /** Binds a method that does not wait for other clients. */
@@ -118,22 +126,16 @@ public final class RecipeRunner implements AutoCloseable {
             MessageLite request,
             StreamObserver<?> observer,
             Consumer<RecipeCall> body) {
-        int sizeBytes;
+        RecipeCall call =
+                new RecipeCall(kv, leases, watches, CallerIdentity.current(), logName, memory);
         try {
-            sizeBytes =
+            call.holdRequest(
                     CALL_OVERHEAD_BYTES
-                            + REQUEST_COPIES * CallBinder.checkSize(request).getSerializedSize();
+                            + REQUEST_COPIES * CallBinder.checkSize(request).getSerializedSize());
         } catch (EtcdException e) {
             observer.onError(e);
             return;
         }
-        if (!memory.tryAcquire(sizeBytes)) {
-            observer.onError(EtcdError.TOO_MANY_REQUESTS.exception());
-            return;
-        }
-        RecipeCall call =
-                new RecipeCall(
-                        kv, leases, watches, new CompositeCall(CallerIdentity.current(), logName));
         var transport = (ServerCallStreamObserver<?>) observer;
         transport.setOnCancelHandler(() -> call.abort(Status.CANCELLED));
         transport.setOnCloseHandler(() -> call.abort(Status.CANCELLED));
@@ -151,8 +153,8 @@ public final class RecipeRunner implements AutoCloseable {
                     } catch (RuntimeException | Error e) {
                         observer.onError(statusOf(e).asRuntimeException());
                     } finally {
+                        call.releaseAfterClose();
                         calls.remove(call);
-                        memory.release(sizeBytes);
                     }
                 });
     }

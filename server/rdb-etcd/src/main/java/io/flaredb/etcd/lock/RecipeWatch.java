@@ -37,6 +37,7 @@ final class RecipeWatch implements AutoCloseable {
                 throw new EtcdException(status);
             }
             WatchResponse response = responses.remove();
+            call.hold(response.getSerializedSize());
             stream.onReady();
             if (!response.getCancelReason().isEmpty()) {
                 throw RecipeCall.error(response.getCancelReason());

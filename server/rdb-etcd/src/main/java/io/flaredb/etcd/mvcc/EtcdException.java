@@ -23,11 +23,6 @@ public final class EtcdException extends StatusRuntimeException {
         return new EtcdException(Status.RESOURCE_EXHAUSTED.withDescription(LIMIT_PREFIX + message));
     }
 
-    /** Returns whether a status comes from {@link #limitExceeded}. */
-    public static boolean isLimit(Status status) {
-        return String.valueOf(status.getDescription()).startsWith(LIMIT_PREFIX);
-    }
-
     public KeySpaceResponse toResponse() {
         return KeySpaceResponse.newBuilder()
                 .setError(

@@ -5,6 +5,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.proto.KeyChangeOrBuilder;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 
@@ -14,11 +15,12 @@ import java.nio.charset.StandardCharsets;
  *
  * <pre>
  * 'a' [lease i64][key]             empty: the key is attached to the lease
- * 'c' [revision i64][ordinal i32]  KeyChange: the history, which has the only copy of each value
+ * 'c' [revision i64][ordinal i32]  KeyChange: the history, including small values
  * 'h' [key]                        KeyChange without key and value: the key's last change
  * 'l' [lease i64]                  LeaseRecord
  * 'o' [user]                       Int64Value: the number of the user's leases
  * 's'                              KeySpaceState
+ * 'v' [revision i64][ordinal i32]  a large value
  * </pre>
  */
 public record KeySpaceLayout(Namespace namespace) {
@@ -31,6 +33,9 @@ public record KeySpaceLayout(Namespace namespace) {
     private static final byte LEASE = 'l';
     private static final byte OWNER = 'o';
     private static final byte STATE = 's';
+    private static final byte VALUE = 'v';
+
+    private static final int MAX_INLINE_VALUE_BYTES = 4_096;
 
     /** The lowest key. As a {@code range_end}, it means that the range has no end. */
     public static final ByteString ZERO_BYTE = ByteString.copyFrom(new byte[1]);
@@ -51,8 +56,21 @@ public record KeySpaceLayout(Namespace namespace) {
     }
 
     public Bytes change(ChangePosition position) {
+        return at(CHANGE, position);
+    }
+
+    public Bytes value(ChangePosition position) {
+        return at(VALUE, position);
+    }
+
+    /** A large value is stored apart, so that a search of the history does not read it. */
+    static boolean hasValueRecord(KeyChangeOrBuilder change) {
+        return change.getValueSize() > MAX_INLINE_VALUE_BYTES;
+    }
+
+    private Bytes at(byte tag, ChangePosition position) {
         return finish(
-                start(CHANGE, Long.BYTES + Integer.BYTES)
+                start(tag, Long.BYTES + Integer.BYTES)
                         .putLong(position.revision())
                         .putInt(position.ordinal()));
     }

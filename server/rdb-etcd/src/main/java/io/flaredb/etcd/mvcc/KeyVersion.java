@@ -7,12 +7,13 @@ import io.flaredb.etcd.proto.KeyValue;
 /**
  * The state of an existing key at some position.
  *
- * @param change the put that produced it. It may be a head, which lacks the value; see {@link
- *     MvccReader#value}.
+ * @param change the put that produced it. It may lack the value; see {@link MvccReader#value}.
  */
 public record KeyVersion(ByteString key, KeyChange change) {
-    /** Covers the numbers of a {@link KeyValue}, and the objects that hold it. */
-    private static final int OVERHEAD_BYTES = 64;
+    /**
+     * Half the size of the objects of an entry, because a response takes twice its size in memory.
+     */
+    private static final int OVERHEAD_BYTES = 128;
 
     /** Returns the approximate size of this version in a response. */
     public long sizeBytes(boolean withValue) {

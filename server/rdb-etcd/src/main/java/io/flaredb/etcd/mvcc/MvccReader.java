@@ -2,6 +2,7 @@ package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
+import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
@@ -15,6 +16,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.ExtensionReader;
 import io.grpc.Status;
+import java.util.function.LongConsumer;
 import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -52,6 +54,21 @@ public final class MvccReader {
     public MvccReader(ExtensionReader storage, KeySpaceLayout layout) {
         this.storage = storage;
         this.layout = layout;
+    }
+
+    /**
+     * Returns a reader that reports the cost of each record that it reads. The cost is the same on
+     * all replicas.
+     */
+    public MvccReader metered(LongConsumer costBytes) {
+        return new MvccReader(new MeteredReader(storage, costBytes), layout);
+    }
+
+    /** Lets an exhausted meter throw before the next read, which may be large. */
+    void checkLimit() {
+        if (storage instanceof MeteredReader(_, var costBytes)) {
+            costBytes.accept(0);
+        }
     }
 
     public KeySpaceLayout layout() {
@@ -129,20 +146,25 @@ public final class MvccReader {
             var skip = new ChangePosition(change.getSkipRevision(), change.getSkipOrdinal());
             change = change(skip.isBefore(before) ? previous : skip);
         }
-        return change.getVersion() == 0 ? null : new KeyVersion(key, change);
+        if (change.getVersion() == 0) {
+            return null;
+        }
+        // Like a head, the result must not keep a value or a second copy of the key in memory.
+        return new KeyVersion(
+                key,
+                change.getKey().isEmpty()
+                        ? change
+                        : change.toBuilder().clearKey().clearValue().build());
     }
 
     /**
      * Visits the keys that a request's {@code key} and {@code range_end} select, in key order,
      * until the visitor returns false.
-     *
-     * @param budget is charged for each key of a range, including deleted ones
      */
     public void scan(
             ByteString key,
             ByteString rangeEnd,
             ChangePosition before,
-            ReadBudget budget,
             Predicate<KeyVersion> visitor) {
         if (rangeEnd.isEmpty()) {
             KeyVersion found = get(key, before);
@@ -152,7 +174,6 @@ public final class MvccReader {
         storage.scan(
                 layout.heads(KeySpaceLayout.rangeOf(key, rangeEnd)),
                 (head, stored) -> {
-                    budget.chargeKeys(1);
                     KeyVersion found =
                             versionBefore(
                                     layout.keyOfHead(head),
@@ -164,9 +185,13 @@ public final class MvccReader {
 
     public ByteString value(KeyVersion version) {
         KeyChange change = version.change();
-        return change.getValue().size() == change.getValueSize()
-                ? change.getValue()
-                : change(ChangePosition.of(change)).getValue();
+        if (change.getValue().size() == change.getValueSize()) {
+            return change.getValue();
+        }
+        ChangePosition position = ChangePosition.of(change);
+        return KeySpaceLayout.hasValueRecord(change)
+                ? UnsafeByteOperations.unsafeWrap(require(layout.value(position), position))
+                : change(position).getValue();
     }
 
     public KeyValue keyValue(KeyVersion version) {
@@ -174,14 +199,18 @@ public final class MvccReader {
     }
 
     private KeyChange change(ChangePosition position) {
-        byte[] stored = storage.get(layout.change(position));
+        return parse(KeyChange.parser(), require(layout.change(position), position));
+    }
+
+    private byte[] require(Bytes key, ChangePosition position) {
+        byte[] stored = storage.get(key);
         if (stored == null) {
             throw new DataCorruptionException(
                     "the %s has lost a change of revision %d"
                             .formatted(layout.namespace(), position.revision()),
                     null);
         }
-        return parse(KeyChange.parser(), stored);
+        return stored;
     }
 
     /**
@@ -249,8 +278,8 @@ public final class MvccReader {
 
     private static <M> M parse(Parser<M> parser, byte[] stored) {
         try {
-            return Payloads.parse(parser, UnsafeByteOperations.unsafeWrap(stored));
-        } catch (IllegalArgumentException e) {
+            return parser.parseFrom(stored); // copies, so that one field does not retain the others
+        } catch (InvalidProtocolBufferException e) {
             throw new DataCorruptionException("a record of an etcd key space is corrupt", e);
         }
     }

@@ -83,8 +83,12 @@ public final class MvccWriter {
             link(change, head);
         }
         batch.put(layout.head(key), change.build().toByteArray());
-        batch.put(
-                layout.change(position), change.setKey(key).setValue(value).build().toByteArray());
+        if (KeySpaceLayout.hasValueRecord(change)) {
+            batch.put(layout.value(position), value.toByteArray());
+        } else {
+            change.setValue(value);
+        }
+        batch.put(layout.change(position), change.setKey(key).build().toByteArray());
 
         long previousLease = head == null ? 0 : head.getLease();
         if (previousLease != change.getLease() && previousLease != 0) {
@@ -96,7 +100,9 @@ public final class MvccWriter {
     }
 
     private static void link(KeyChange.Builder change, KeyChange head) {
-        change.setPreviousRevision(head.getRevision()).setPreviousOrdinal(head.getOrdinal());
+        change.setPreviousRevision(head.getRevision())
+                .setPreviousOrdinal(head.getOrdinal())
+                .setPreviousHasValueRecord(KeySpaceLayout.hasValueRecord(head));
         if (head.getSkipDistance() == SKIP_INTERVAL) {
             change.setSkipRevision(head.getRevision())
                     .setSkipOrdinal(head.getOrdinal())
@@ -136,6 +142,9 @@ public final class MvccWriter {
     public void sweep(KeyChange change, long compactRevision) {
         if (change.getPreviousRevision() != 0 && change.getPreviousRevision() < compactRevision) {
             batch.delete(layout.change(ChangePosition.previousOf(change)));
+            if (change.getPreviousHasValueRecord()) {
+                batch.delete(layout.value(ChangePosition.previousOf(change)));
+            }
         }
         if (change.getVersion() == 0 && change.getRevision() < compactRevision) {
             batch.delete(layout.change(ChangePosition.of(change)));

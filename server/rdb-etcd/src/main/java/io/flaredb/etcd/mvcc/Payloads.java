@@ -10,6 +10,9 @@ public final class Payloads {
     /** The limit of etcd for the size of a write request. */
     public static final int MAX_WRITE_BYTES = 1_536 * 1_024;
 
+    /** The limit for a response that is not read in pages. A node accepts 32 MiB from another. */
+    public static final int MAX_RESPONSE_BYTES = 28 << 20;
+
     private Payloads() {}
 
     /**

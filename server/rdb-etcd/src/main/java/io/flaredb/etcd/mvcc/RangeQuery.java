@@ -5,8 +5,10 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.LongConsumer;
 
 /** Evaluates one {@link RangeRequest}. It reads only the values that it returns or sorts by. */
 public final class RangeQuery {
@@ -14,20 +16,27 @@ public final class RangeQuery {
 
     private final MvccReader reader;
     private final RangeRequest request;
-    private final ReadBudget budget;
+    private final LongConsumer heldBytes;
     private final long limit;
     private final boolean sortsByValue;
-    private final List<KeyVersion> found = new ArrayList<>(); // one beyond the limit shows "more"
+    private final List<KeyVersion> found = new ArrayList<>();
 
     private long pageBytes = Long.MAX_VALUE;
     private boolean needsCount = true;
     private ByteString resumeKey = ByteString.EMPTY;
     private long count;
+    private boolean hasMore;
 
-    public RangeQuery(MvccReader reader, RangeRequest request, ReadBudget budget) {
+    /**
+     * Creates a query.
+     *
+     * @param heldBytes is charged for an entry before the query keeps it, and refunded if the query
+     *     drops it
+     */
+    public RangeQuery(MvccReader reader, RangeRequest request, LongConsumer heldBytes) {
         this.reader = reader;
         this.request = request;
-        this.budget = budget;
+        this.heldBytes = heldBytes;
         this.limit = request.getLimit() > 0 ? Math.min(request.getLimit(), NO_LIMIT) : NO_LIMIT;
         this.sortsByValue = request.getSortTarget() == RangeRequest.SortTarget.VALUE;
     }
@@ -68,18 +77,33 @@ public final class RangeQuery {
      * @param current the position at which to read unless the request has a revision
      */
     public RangeResponse.Builder run(ChangePosition current) {
+        return select(current).response(reader);
+    }
+
+    /** Finds the entries of the response, and charges for their values without reading them. */
+    RangeQuery select(ChangePosition current) {
         ChangePosition before =
                 request.getRevision() > 0 ? ChangePosition.after(request.getRevision()) : current;
-        reader.scan(request.getKey(), request.getRangeEnd(), before, budget, this::visit);
+        reader.scan(request.getKey(), request.getRangeEnd(), before, this::visit);
         if (!isInKeyOrder(request)) {
             sortAndTruncate();
         }
-        var response = RangeResponse.newBuilder().setCount(count).setMore(found.size() > limit);
-        for (KeyVersion each : found.subList(0, (int) Math.min(limit, found.size()))) {
+        if (!request.getKeysOnly() && !sortsByValue) {
+            found.forEach(each -> heldBytes.accept(each.change().getValueSize()));
+        }
+        return this;
+    }
+
+    /** Reads the values of the selected entries. Call it once. */
+    RangeResponse.Builder response(MvccReader values) {
+        var response = RangeResponse.newBuilder().setCount(count).setMore(hasMore);
+        Collections.reverse(found);
+        while (!found.isEmpty()) { // frees each version when its entry is built
+            KeyVersion next = found.removeLast();
             response.addKvs(
                     request.getKeysOnly()
-                            ? each.toKeyValue(ByteString.EMPTY)
-                            : reader.keyValue(each));
+                            ? next.toKeyValue(ByteString.EMPTY)
+                            : values.keyValue(next));
         }
         return response;
     }
@@ -96,9 +120,9 @@ public final class RangeQuery {
         if (request.getSortOrder() != RangeRequest.SortOrder.NONE
                 || hasFilter(request)
                 || count <= limit + 1) {
-            budget.chargeBytes(sizeOf(version));
+            heldBytes.accept(sizeOf(version));
             found.add(sortsByValue ? withValue(version) : version);
-            if (found.size() > 2 * limit + 1) {
+            if (found.size() > limit + limit / 4) {
                 sortAndTruncate();
             }
         }
@@ -107,19 +131,21 @@ public final class RangeQuery {
 
     /** Returns whether the page has room for further keys. */
     private boolean addInKeyOrder(KeyVersion version) {
-        if (found.size() > limit || !resumeKey.isEmpty()) {
+        if (!resumeKey.isEmpty()) {
             return false;
         }
-        if (found.size() < limit) {
-            if (pageBytes <= 0) {
-                resumeKey = version.key();
-                return false;
-            }
-            pageBytes -= sizeOf(version);
-            budget.chargeBytes(sizeOf(version));
+        if (found.size() == limit) {
+            hasMore = true;
+            return false;
         }
+        if (pageBytes <= 0) {
+            resumeKey = version.key();
+            return false;
+        }
+        pageBytes -= version.sizeBytes(!request.getKeysOnly());
+        heldBytes.accept(sizeOf(version));
         found.add(version);
-        return found.size() <= limit;
+        return true;
     }
 
     private boolean passesFilter(KeyChange change) {
@@ -138,7 +164,7 @@ public final class RangeQuery {
     }
 
     private long sizeOf(KeyVersion version) {
-        return version.sizeBytes(sortsByValue || !request.getKeysOnly());
+        return version.sizeBytes(sortsByValue);
     }
 
     private KeyVersion withValue(KeyVersion version) {
@@ -163,8 +189,9 @@ public final class RangeQuery {
                 request.getSortOrder() == RangeRequest.SortOrder.DESCEND
                         ? order.reversed()
                         : order);
-        while (found.size() > limit + 1) {
-            budget.chargeBytes(-sizeOf(found.removeLast()));
+        while (found.size() > limit) {
+            hasMore = true;
+            heldBytes.accept(-sizeOf(found.removeLast()));
         }
     }
 }

@@ -17,38 +17,30 @@ import java.util.function.Predicate;
  * comparison sees the state before the outermost transaction.
  */
 public record TxnPlan(boolean succeeded, List<RequestOp> operations, List<TxnPlan> nested) {
-    /** A comparison of a value costs as much as reading a key for each such part of the value. */
-    private static final int VALUE_BYTES_PER_KEY = 1_024;
 
-    /**
-     * Evaluates the comparisons. A put or a deletion becomes a plan with one operation.
-     *
-     * @throws ReadBudget.ExceededException if the comparisons read too many keys
-     */
-    public static TxnPlan of(
-            KeySpaceRequest request, MvccReader reader, long revision, ReadBudget budget) {
+    /** Evaluates the comparisons. A put or a deletion becomes a plan with one operation. */
+    public static TxnPlan of(KeySpaceRequest request, MvccReader reader, long revision) {
         RequestOp.Builder operation = RequestOp.newBuilder();
         if (request.hasPut()) {
             operation.setRequestPut(request.getPut());
         } else if (request.hasDeleteRange()) {
             operation.setRequestDeleteRange(request.getDeleteRange());
         } else {
-            return of(request.getTxn(), reader, ChangePosition.after(revision), budget);
+            return of(request.getTxn(), reader, ChangePosition.after(revision));
         }
         return new TxnPlan(true, List.of(operation.build()), List.of());
     }
 
-    private static TxnPlan of(
-            TxnRequest txn, MvccReader reader, ChangePosition before, ReadBudget budget) {
+    private static TxnPlan of(TxnRequest txn, MvccReader reader, ChangePosition before) {
         boolean succeeded = true;
         for (Compare compare : txn.getCompareList()) {
-            succeeded = succeeded && holds(compare, reader, before, budget);
+            succeeded = succeeded && holds(compare, reader, before);
         }
         List<RequestOp> operations = succeeded ? txn.getSuccessList() : txn.getFailureList();
         List<TxnPlan> nested = new ArrayList<>();
         for (RequestOp operation : operations) {
             if (operation.hasRequestTxn()) {
-                nested.add(of(operation.getRequestTxn(), reader, before, budget));
+                nested.add(of(operation.getRequestTxn(), reader, before));
             }
         }
         return new TxnPlan(succeeded, operations, nested);
@@ -94,8 +86,7 @@ public record TxnPlan(boolean succeeded, List<RequestOp> operations, List<TxnPla
     /**
      * A comparison must hold for every key of its range. An empty range counts as an absent key.
      */
-    private static boolean holds(
-            Compare compare, MvccReader reader, ChangePosition before, ReadBudget budget) {
+    private static boolean holds(Compare compare, MvccReader reader, ChangePosition before) {
         var scan =
                 new Predicate<KeyVersion>() {
                     boolean isEmpty = true;
@@ -104,15 +95,12 @@ public record TxnPlan(boolean succeeded, List<RequestOp> operations, List<TxnPla
                     @Override
                     public boolean test(KeyVersion version) {
                         isEmpty = false;
-                        if (compare.getTarget() == Compare.CompareTarget.VALUE) {
-                            budget.chargeKeys(
-                                    version.change().getValueSize() / VALUE_BYTES_PER_KEY);
-                        }
+
                         holds = matches(compare, version, reader);
                         return holds;
                     }
                 };
-        reader.scan(compare.getKey(), compare.getRangeEnd(), before, budget, scan);
+        reader.scan(compare.getKey(), compare.getRangeEnd(), before, scan);
         return scan.isEmpty
                 ? compare.getTarget() != Compare.CompareTarget.VALUE
                         && matches(

@@ -93,7 +93,8 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
         KeySpaceLayout layout = new KeySpaceLayout(namespace);
         List<Bytes> keys = new ArrayList<>();
         storage.scan( // the state follows the leases
-                range.intersect(new KeyRange(layout.leases().startInclusive(), end)),
+                range.intersect(
+                        new KeyRange(layout.leases().startInclusive(), layout.state().next())),
                 (key, stored) -> {
                     if (layout.isLease(key) || layout.isState(key)) {
                         each.accept(key, deadlineOf(layout, key, stored));

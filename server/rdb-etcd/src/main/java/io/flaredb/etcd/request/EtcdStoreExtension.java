@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
@@ -19,7 +20,6 @@ import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.storage.engine.StorageEngine;
-import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -40,8 +40,6 @@ public final class EtcdStoreExtension implements StoreExtension {
     private static final ByteString DENIED =
             EtcdError.PERMISSION_DENIED.exception().toResponse().toByteString();
 
-    private final Semaphore largeReads = new Semaphore(1);
-
     @Override
     public String type() {
         return KeySpaceLayout.TYPE;
@@ -55,7 +53,12 @@ public final class EtcdStoreExtension implements StoreExtension {
     @Override
     public ExtensionOperation prepare(StorageEngine engine, ExtensionCall call) {
         KeySpaceRequest request = decode(call.payload());
-        KeySpaceReads reads = new KeySpaceReads(engine, call, largeReads);
+        KeySpaceReads reads =
+                new KeySpaceReads(
+                        engine,
+                        call,
+                        LargeRequestMemory.OF_PROCESS,
+                        request.getReplayRevision() != 0);
         return switch (request.getRequestCase()) {
             case RANGE -> {
                 EtcdValidator.check(request.getRange());
@@ -165,7 +168,9 @@ public final class EtcdStoreExtension implements StoreExtension {
             Kind kind,
             boolean needsStamp,
             ByteString payload) {
-        EtcdValidator.checkWriteSize(payload.size());
+        if (!request.getIsExpensive()) { // the flag must not make a checked write too large
+            EtcdValidator.checkWriteSize(payload.size());
+        }
         String denial = leaseDenialOf(request);
         Consumer<String> audit = call.auditDenial(); // the call would retain the request
 
@@ -173,6 +178,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 permissions,
                 new Command.Extension(
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
+                request.getIsExpensive(),
                 result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
     }

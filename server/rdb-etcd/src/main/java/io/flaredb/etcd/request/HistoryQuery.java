@@ -13,6 +13,7 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.apply.ExpiryObserver;
+import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.region.RegionPeer;
@@ -51,13 +52,14 @@ final class HistoryQuery {
                 Permissions.ADMIN,
                 this::awaitWrite,
                 null,
-                region -> {
+                (region, _) -> {
                     long index = appliedIndex(region); // the snapshot must not be older
                     return reads.runOnSnapshot(
-                            (reader, state, _) ->
+                            (reader, state, _, _) ->
                                     KeySpaceResponse.newBuilder()
                                             .setHistory(read(reader, state, index)),
-                            region);
+                            region,
+                            ReadProgress.IGNORED);
                 });
     }
 
@@ -119,7 +121,7 @@ final class HistoryQuery {
                                     .clearCompleteIndex();
                             return false;
                         }
-                        scannedBytes += change.getKey().size() + change.getValueSize();
+                        scannedBytes += change.getKey().size() + change.getValue().size();
                         if (range.contains(Bytes.wrap(change.getKey().toByteArray()))) {
                             Event event = eventOf(change, reader, state);
                             page.addEvents(event).addOrdinals(change.getOrdinal());
@@ -148,9 +150,7 @@ final class HistoryQuery {
                                 change.getVersion() == 0
                                         ? Event.EventType.DELETE
                                         : Event.EventType.PUT)
-                        .setKv(
-                                new KeyVersion(change.getKey(), change)
-                                        .toKeyValue(change.getValue()));
+                        .setKv(reader.keyValue(new KeyVersion(change.getKey(), change)));
         if (request.getPrevKv()
                 && change.getCreateRevision() != revision
                 && (revision > state.getCompactRevision() || isUnswept(revision, state))) {

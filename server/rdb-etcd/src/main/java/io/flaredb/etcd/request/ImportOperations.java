@@ -5,7 +5,6 @@ import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.RangeQuery;
-import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.proto.ImportRead;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
@@ -53,6 +52,7 @@ final class ImportOperations {
                         Command.Extension.Kind.WRITE,
                         true,
                         Bytes.wrap(call.payload().toByteArray())),
+                false,
                 result -> ByteStrings.toProto(result.retained()),
                 AdminActions.auditOf(request, call));
     }
@@ -75,7 +75,7 @@ final class ImportOperations {
                 ExtensionOperation.Permissions.ADMIN,
                 null,
                 null,
-                _ ->
+                (_, _) ->
                         engine.extensions()
                                 .atSnapshot(snapshot ->
                                         read(new MvccReader(snapshot, layout), request)
@@ -98,8 +98,7 @@ final class ImportOperations {
                         .setKey(request.getStartKey())
                         .setRangeEnd(KeySpaceLayout.ZERO_BYTE)
                         .build();
-        RangeQuery page =
-                new RangeQuery(reader, range, ReadBudget.unlimited()).inPages(PAGE_BYTES, true);
+        RangeQuery page = new RangeQuery(reader, range, _ -> {}).inPages(PAGE_BYTES, true);
         return KeySpaceResponse.newBuilder()
                 .setRange(page.run(ChangePosition.startOf(Long.MAX_VALUE)))
                 .setResumeKey(page.resumeKey());

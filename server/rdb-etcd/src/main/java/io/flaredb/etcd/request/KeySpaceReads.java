@@ -3,13 +3,15 @@ package io.flaredb.etcd.request;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.RangeQuery;
-import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -21,6 +23,7 @@ import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
@@ -33,42 +36,54 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.concurrent.Semaphore;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 
 /** Builds the read operations for one request to a key space. */
 final class KeySpaceReads {
     /** The size at which a range in key order ends its page. */
-    private static final int PAGE_BYTES = 3 << 20;
+    private static final int PAGE_BYTES = 2 << 20;
 
     /** A page and its last entry. The read pool is sized for responses of about this size. */
     private static final int ORDINARY_BYTES = PAGE_BYTES + (2 << 20);
 
     private static final int LISTED_LEASE_BYTES = 28;
 
-    /** The limit for other responses. A node accepts 32 MiB from another. */
-    private static final int MAX_RESPONSE_BYTES = 28 << 20;
+    private static final int LISTED_KEY_BYTES = 48;
+
+    /** A replay also holds two candidates for the one entry that applying does not count. */
+    private static final int MAX_REPLAY_BYTES = Payloads.MAX_RESPONSE_BYTES + (4 << 20);
+
+    /** A response exists as objects and encoded. */
+    private static final int RESPONSE_COPIES = 2;
 
     /** Bounds the work of an event loop, which would grow with the depth of a past revision. */
     private static final int MAX_MEMORY_READS = 8;
 
-    /** A read, given the state of the key space. */
+    /**
+     * A read, given the state of the key space. It charges {@code responseBytes} for the entries
+     * that it keeps.
+     */
     @FunctionalInterface
     interface Query {
-        KeySpaceResponse.Builder run(MvccReader reader, KeySpaceState state, RegionPeer region);
+        KeySpaceResponse.Builder run(
+                MvccReader reader,
+                KeySpaceState state,
+                RegionPeer region,
+                LongConsumer responseBytes);
     }
 
     private final StorageEngine engine;
     private final ExtensionCall call;
     private final KeySpaceLayout layout;
-    private final Semaphore largeReads;
-    private int budgetBytes = ORDINARY_BYTES; // one thread at a time runs the request
+    private final LargeRequestMemory memory;
+    private final long maxResponseBytes;
 
-    /**
-     * @param largeReads admits the reads of the store that exceed {@link #ORDINARY_BYTES}
-     */
-    KeySpaceReads(StorageEngine engine, ExtensionCall call, Semaphore largeReads) {
-        this.largeReads = largeReads;
+    KeySpaceReads(
+            StorageEngine engine, ExtensionCall call, LargeRequestMemory memory, boolean isReplay) {
+        this.memory = memory;
+        this.maxResponseBytes = isReplay ? MAX_REPLAY_BYTES : Payloads.MAX_RESPONSE_BYTES;
         this.engine = engine;
         this.call = call;
         this.layout = new KeySpaceLayout(call.namespace());
@@ -76,13 +91,14 @@ final class KeySpaceReads {
 
     ExtensionOperation state() {
         return pointRead(
-                Permissions.NONE, (_, state, _) -> KeySpaceResponse.newBuilder().setState(state));
+                Permissions.NONE,
+                (_, state, _, _) -> KeySpaceResponse.newBuilder().setState(state));
     }
 
     ExtensionOperation range(Permissions permissions, KeySpaceRequest request) {
         RangeRequest range = request.getRange();
         Query query =
-                (reader, state, _) -> {
+                (reader, state, _, responseBytes) -> {
                     if (range.getRevision() > 0) {
                         // Later pages belong to a read that began before any compaction.
                         long oldest =
@@ -92,7 +108,7 @@ final class KeySpaceReads {
                         TxnPlan.checkRevision(range.getRevision(), oldest, state.getRevision());
                     }
                     RangeQuery page =
-                            new RangeQuery(reader, range, newBudget())
+                            new RangeQuery(reader, range, responseBytes)
                                     .inPages(PAGE_BYTES, request.getOmitCount());
                     return KeySpaceResponse.newBuilder()
                             .setRange(page.run(ChangePosition.after(state.getRevision())))
@@ -107,26 +123,23 @@ final class KeySpaceReads {
     ExtensionOperation transaction(Permissions permissions, KeySpaceRequest request) {
         return snapshotRead(
                 permissions,
-                (reader, state, _) -> {
+                (reader, state, _, responseBytes) -> {
                     boolean isReplay = request.getReplayRevision() != 0;
                     long revision = isReplay ? request.getReplayRevision() : state.getRevision();
                     long oldest = isReplay ? state.getSweepRevision() : state.getCompactRevision();
                     TxnPlan.checkRevision(revision, oldest, state.getRevision());
-                    TxnPlan plan = TxnPlan.of(request, reader, revision, ReadBudget.unlimited());
+                    TxnPlan plan = TxnPlan.of(request, reader, revision);
                     plan.checkRevisions(isReplay && oldest == 0 ? -1 : oldest, revision);
-                    KeySpaceResponse response =
-                            new TxnRunner(reader, null, revision, newBudget()).run(request, plan);
-                    if (response == null) {
-                        throw new ReadBudget.ExceededException();
-                    }
-                    return response.toBuilder();
+                    return Objects.requireNonNull(
+                            new TxnRunner(reader, revision, responseBytes).run(request, plan))
+                            .toBuilder();
                 });
     }
 
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
         return snapshotRead(
                 Permissions.NONE,
-                (reader, _, region) -> {
+                (reader, _, region, responseBytes) -> {
                     var response =
                             LeaseTimeToLiveResponse.newBuilder().setID(request.getID()).setTTL(-1);
                     LeaseRecord lease = reader.liveLease(request.getID());
@@ -142,24 +155,26 @@ final class KeySpaceReads {
                                 .setGrantedTTL(TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
                     }
                     if (lease != null && request.getKeys()) {
-                        addKeys(reader, lease, response);
+                        addKeys(reader, lease, response, responseBytes);
                     }
                     return KeySpaceResponse.newBuilder().setLeaseTimeToLive(response);
                 });
     }
 
     private void addKeys(
-            MvccReader reader, LeaseRecord lease, LeaseTimeToLiveResponse.Builder response) {
+            MvccReader reader,
+            LeaseRecord lease,
+            LeaseTimeToLiveResponse.Builder response,
+            LongConsumer responseBytes) {
         if (!isAccessible(lease)) {
             call.auditDenial().accept("does not own the lease %x".formatted(response.getID()));
             throw EtcdError.PERMISSION_DENIED.exception();
         }
-        ReadBudget budget = newBudget();
         reader.scanAttachedKeys(
                 response.getID(),
                 key -> {
-                    budget.chargeBytes(key.size() + Long.BYTES);
                     if (call.isReadable().test(Bytes.wrap(key.toByteArray()))) {
+                        responseBytes.accept((long) key.size() + LISTED_KEY_BYTES);
                         response.addKeys(key);
                     }
                     return true;
@@ -173,12 +188,11 @@ final class KeySpaceReads {
         record Listed(long id, long deadlineMillis) {}
         return snapshotRead(
                 Permissions.NONE,
-                (reader, _, _) -> {
+                (reader, _, _, responseBytes) -> {
                     List<Listed> leases = new ArrayList<>();
-                    ReadBudget budget = newBudget();
                     reader.forEachLease((lease, id) -> {
                         if (isAccessible(lease)) {
-                            budget.chargeBytes(LISTED_LEASE_BYTES);
+                            responseBytes.accept(LISTED_LEASE_BYTES);
                             leases.add(new Listed(id, lease.deadline().regionTimeMillis()));
                         }
                     });
@@ -197,11 +211,14 @@ final class KeySpaceReads {
     /** Returns an operation that runs a query on a snapshot, on a read thread. */
     ExtensionOperation.Query snapshotRead(Permissions permissions, Query query) {
         return new ExtensionOperation.Query(
-                permissions, null, null, region -> runOnSnapshot(query, region));
+                permissions,
+                null,
+                null,
+                (region, progress) -> runOnSnapshot(query, region, progress));
     }
 
-    ByteString runOnSnapshot(Query query, RegionPeer region) {
-        return engine.extensions().atSnapshot(snapshot -> run(query, snapshot, region));
+    ByteString runOnSnapshot(Query query, RegionPeer region, ReadProgress progress) {
+        return engine.extensions().atSnapshot(snapshot -> run(query, snapshot, region, progress));
     }
 
     /**
@@ -215,15 +232,15 @@ final class KeySpaceReads {
                 null,
                 region -> {
                     try {
-                        return run(query, new MemoryReader(storage), region);
+                        return run(query, new MemoryReader(storage), region, ReadProgress.IGNORED);
                     } catch (MemoryMiss _) {
                         return null;
                     }
                 },
-                region -> {
+                (region, progress) -> {
                     KeySpaceState before = stateOf(storage, region);
                     try {
-                        ByteString response = run(query, storage, region);
+                        ByteString response = run(query, storage, region, progress);
                         if (before.getCompactRevision()
                                 == stateOf(storage, region).getCompactRevision()) {
                             return response;
@@ -231,7 +248,7 @@ final class KeySpaceReads {
                     } catch (DataCorruptionException _) {
                         // The snapshot shows whether a record is really missing.
                     }
-                    return runOnSnapshot(query, region);
+                    return runOnSnapshot(query, region, progress);
                 });
     }
 
@@ -239,46 +256,33 @@ final class KeySpaceReads {
         return new MvccReader(storage, layout).state(engine.applyState(region.id()).versionBase());
     }
 
-    private ByteString run(Query query, ExtensionReader storage, RegionPeer region) {
+    private ByteString run(
+            Query query, ExtensionReader storage, RegionPeer region, ReadProgress progress) {
         KeySpaceState state = stateOf(storage, region);
-        try {
+        try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
+            ByteLimit size = ByteLimit.ofResponse(maxResponseBytes);
             KeySpaceResponse.Builder response =
-                    query.run(new MvccReader(storage, layout), state, region);
+                    query.run(
+                            new MvccReader(storage, layout).metered(progress::advance),
+                            state,
+                            region,
+                            size.andThen(_ -> reserve(reservation, size.usedBytes())));
             if (response.getRevision() == 0) {
                 response.setRevision(state.getRevision());
             }
             return response.build().toByteString();
-        } catch (ReadBudget.ExceededException _) {
-            return budgetBytes == MAX_RESPONSE_BYTES
-                    ? responseTooLarge().toResponse().toByteString()
-                    : runLarge(query, storage, region);
         } catch (EtcdException e) {
             return e.toResponse().toByteString();
         }
     }
 
-    private ByteString runLarge(Query query, ExtensionReader storage, RegionPeer region) {
-        if (!largeReads.tryAcquire()) {
+    /** The node that has received the request retries it until the memory is free. */
+    private static void reserve(LargeRequestMemory.Reservation reservation, long responseBytes) {
+        if (responseBytes > ORDINARY_BYTES
+                && !reservation.tryAdd(RESPONSE_COPIES * responseBytes - reservation.sizeBytes())) {
             throw RegionErrors.serverIsBusy();
         }
-        try {
-            budgetBytes = MAX_RESPONSE_BYTES;
-            return run(query, storage, region);
-        } finally {
-            budgetBytes = ORDINARY_BYTES;
-            largeReads.release();
-        }
-    }
-
-    private ReadBudget newBudget() {
-        return new ReadBudget(Long.MAX_VALUE, budgetBytes);
-    }
-
-    private static EtcdException responseTooLarge() {
-        return EtcdException.limitExceeded(
-                "the response exceeds %d bytes; set a limit, or read in key order outside a transaction"
-                        .formatted(MAX_RESPONSE_BYTES));
     }
 
     /** Ends a read that needs RocksDB. */

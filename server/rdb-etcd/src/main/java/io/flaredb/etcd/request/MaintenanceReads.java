@@ -2,7 +2,6 @@ package io.flaredb.etcd.request;
 
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.proto.AlarmResponse;
 import io.flaredb.etcd.proto.AlarmType;
@@ -34,7 +33,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation status() {
         return reads.snapshotRead(
                 Permissions.NONE,
-                (reader, state, region) -> {
+                (reader, state, region, _) -> {
                     long sizeBytes =
                             engine.rangeEstimator()
                                     .estimate(reader.layout().namespace().range(), EXACT_SIZE_BYTES)
@@ -64,7 +63,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation alarms() {
         return reads.snapshotRead(
                 Permissions.NONE,
-                (_, state, region) ->
+                (_, state, region, _) ->
                         KeySpaceResponse.newBuilder().setAlarm(alarmsOf(state, region)));
     }
 
@@ -92,7 +91,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation hash(HashPage page) {
         return reads.snapshotRead(
                 Permissions.ADMIN,
-                (reader, state, _) -> {
+                (reader, state, _, _) -> {
                     long revision =
                             page.getRevision() > 0 ? page.getRevision() : state.getRevision();
                     boolean isFirst = page.getStartKey().isEmpty();
@@ -107,7 +106,6 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                             page.getStartKey(),
                             KeySpaceLayout.ZERO_BYTE,
                             ChangePosition.after(revision),
-                            ReadBudget.unlimited(),
                             version -> {
                                 if (sizeBytes[0] >= HASH_PAGE_BYTES) {
                                     response.setResumeKey(version.key());

@@ -21,13 +21,42 @@ import java.util.stream.Stream;
 
 /** Derives from a request how it is sent, and which permissions it needs. */
 public final class RequestTraits {
+    /**
+     * The objects of a comparison or an operation, which a node decodes twice, and of its
+     * permission.
+     */
+    private static final int ELEMENT_BYTES = 512;
+
+    /** The fixed overhead of a request covers these. */
+    private static final int UNCOUNTED_ELEMENTS = 4;
+
     private RequestTraits() {}
+
+    /** Estimates the memory of a decoded request, in addition to its encoded size. */
+    public static int decodedBytesOf(KeySpaceRequest request) {
+        return ELEMENT_BYTES * Math.max(0, elementsOf(request.getTxn()) - UNCOUNTED_ELEMENTS);
+    }
+
+    private static int elementsOf(TxnRequest txn) {
+        return txn.getCompareCount()
+                + elementsOf(txn.getSuccessList())
+                + elementsOf(txn.getFailureList());
+    }
+
+    private static int elementsOf(List<RequestOp> branch) {
+        int count = branch.size();
+        for (RequestOp each : branch) {
+            count += each.hasRequestTxn() ? elementsOf(each.getRequestTxn()) : 0;
+        }
+        return count;
+    }
 
     /** Returns the RPC that carries a request to the key space's region. */
     public static KvMethod<ExtensionRequest, ExtensionResponse> methodOf(KeySpaceRequest request) {
         return switch (request.getRequestCase()) {
             case RANGE ->
                     request.getRange().getRangeEnd().isEmpty()
+                                    && request.getRange().getRevision() <= 0
                             ? KvMethod.EXTENSION_GET
                             : KvMethod.EXTENSION_SCAN;
             case PUT, DELETE_RANGE, TXN ->

@@ -1,6 +1,6 @@
 package io.flaredb.etcd.service;
 
-import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.CompactionResponse;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
@@ -34,7 +34,7 @@ public final class EtcdKvService implements BindableService {
     public EtcdKvService(KeySpaceClient keySpace, CallBinder binder) {
         this.keySpace = keySpace;
         this.binder = binder;
-        this.ranges = new RangeAssembler(keySpace, HeapBudget.READ_PAGES.bytes());
+        this.ranges = new RangeAssembler(keySpace, LargeRequestMemory.OF_PROCESS);
     }
 
     @Override

@@ -97,10 +97,18 @@ public final class KeySpaceClient {
     public CompletableFuture<KeySpaceResponse> execute(
             KeySpaceRequest request, RequestContext context) {
         return send(request, context)
-                .thenCompose(response ->
-                        response.hasReplayRevision()
-                                ? replay(request, response.getReplayRevision(), context)
-                                : CompletableFuture.completedFuture(response));
+                .thenCompose(response -> {
+                    if (response.getIsExpensive()) {
+                        return execute(request.toBuilder().setIsExpensive(true).build(), context);
+                    }
+                    boolean isUsable =
+                            response.getResponseCase()
+                                            != KeySpaceResponse.ResponseCase.RESPONSE_NOT_SET
+                                    && context.hasCapacityFor(response);
+                    return response.getReplayRevision() == 0 || isUsable
+                            ? CompletableFuture.completedFuture(response)
+                            : replay(request, response.getReplayRevision(), context);
+                });
     }
 
     /**
@@ -132,13 +140,8 @@ public final class KeySpaceClient {
     private CompletableFuture<KeySpaceResponse> replay(
             KeySpaceRequest write, long revision, RequestContext context) {
         return send(write.toBuilder().setReplayRevision(revision).build(), context)
-                .exceptionally(error -> {
-                    Status status = Status.fromThrowable(error);
-                    throw EtcdException.isLimit(status)
-                            ? new EtcdException(
-                                    Status.UNKNOWN.withDescription(
-                                            "flaredb: the write has been applied, but its response is too large; request fewer entries or no previous values"))
-                            : EtcdError.TIMED_OUT.exception();
+                .exceptionally(_ -> {
+                    throw EtcdError.TIMED_OUT.exception();
                 });
     }
 
@@ -154,6 +157,7 @@ public final class KeySpaceClient {
                 ExtensionRequest.newBuilder()
                         .setKey(prefix)
                         .setPayload(request.toByteString())
+                        .setDecodedBytes(RequestTraits.decodedBytesOf(request))
                         .setLogName(
                                 context instanceof CompositeCall call
                                         ? call.logName()

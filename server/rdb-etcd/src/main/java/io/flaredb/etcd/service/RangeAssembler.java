@@ -3,18 +3,19 @@ package io.flaredb.etcd.service;
 import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.protobuf.ByteString;
-import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Reads a range in pages at one revision, and joins them into one response. Thread-safe.
@@ -26,13 +27,26 @@ final class RangeAssembler {
     private static final int COUNT_CACHE_BYTES = 1 << 20;
     private static final int COUNT_OVERHEAD_BYTES = 200;
 
-    /** All key spaces share the heap. */
-    private static final AtomicLong ASSEMBLED_BYTES = new AtomicLong();
+    /** The objects of a decoded entry, whose key and value refer to the encoded page. */
+    private static final int ENTRY_OVERHEAD_BYTES = 136;
+
+    /** No budget counts a request while it waits here. */
+    private static final int MAX_WAITING_REQUEST_BYTES = 2_048;
+
+    private static final class MemoryInUseException extends RuntimeException {
+        private static final long serialVersionUID = 1;
+        final long neededBytes;
+
+        MemoryInUseException(long neededBytes) {
+            super(null, null, false, false);
+            this.neededBytes = neededBytes;
+        }
+    }
 
     private record CountedRange(ByteString key, ByteString rangeEnd, long revision) {}
 
     private final KeySpaceClient keySpace;
-    private final long maxBytes;
+    private final LargeRequestMemory memory;
 
     private final Cache<CountedRange, Long> counts =
             CacheBuilder.newBuilder()
@@ -41,15 +55,53 @@ final class RangeAssembler {
                             COUNT_OVERHEAD_BYTES + range.key().size() + range.rangeEnd().size())
                     .build();
 
-    /**
-     * @param maxBytes the maximum total size of the responses that are being joined
-     */
-    RangeAssembler(KeySpaceClient keySpace, long maxBytes) {
+    RangeAssembler(KeySpaceClient keySpace, LargeRequestMemory memory) {
         this.keySpace = keySpace;
-        this.maxBytes = maxBytes;
+        this.memory = memory;
     }
 
     CompletableFuture<RangeResponse> read(RangeRequest request, RequestContext context) {
+        var held = memory.newReservation();
+        return readInTurn(
+                        request,
+                        context,
+                        held,
+                        Deadline.after(
+                                KvProxy.timeoutFor(context.remainingTime()), context::isCancelled))
+                .whenComplete((_, _) -> held.close());
+    }
+
+    /**
+     * A read that finds no memory drops its pages, because waiting with them could cause a
+     * deadlock. It starts again when it has reserved twice as much.
+     */
+    private CompletableFuture<RangeResponse> readInTurn(
+            RangeRequest request,
+            RequestContext context,
+            LargeRequestMemory.Reservation held,
+            Deadline deadline) {
+        return assemble(request, context, held)
+                .exceptionallyCompose(error -> {
+                    if (!(Futures.unwrap(error) instanceof MemoryInUseException inUse)) {
+                        return CompletableFuture.failedFuture(error);
+                    }
+                    long wantedBytes = Math.min(2 * inUse.neededBytes, memory.maxBytes());
+                    boolean mayWait = request.getSerializedSize() <= MAX_WAITING_REQUEST_BYTES;
+                    return Futures.poll(() ->
+                                    !mayWait || deadline.isExpired() || held.tryAdd(wantedBytes))
+                            .thenCompose(_ -> {
+                                if (held.sizeBytes() == 0) {
+                                    throw EtcdException.limitExceeded(
+                                            "the large requests in progress need more than %d bytes of memory; retry, or set a limit"
+                                                    .formatted(memory.maxBytes()));
+                                }
+                                return readInTurn(request, context, held, deadline);
+                            });
+                });
+    }
+
+    private CompletableFuture<RangeResponse> assemble(
+            RangeRequest request, RequestContext context, LargeRequestMemory.Reservation held) {
         Long knownCount =
                 request.getRevision() > 0 && isPlainPage(request)
                         ? counts.getIfPresent(
@@ -73,7 +125,8 @@ final class RangeAssembler {
                     }
                     long revision =
                             request.getRevision() > 0 ? request.getRevision() : page.getRevision();
-                    return new Assembly(request, revision, response, context).start(page);
+                    return new Assembly(request, revision, response, context, held)
+                            .continueAfter(page);
                 });
     }
 
@@ -90,31 +143,27 @@ final class RangeAssembler {
         private final long revision;
         private final RangeResponse.Builder response;
         private final RequestContext context;
+        private final LargeRequestMemory.Reservation held;
         private long heldBytes;
 
         Assembly(
                 RangeRequest request,
                 long revision,
                 RangeResponse.Builder response,
-                RequestContext context) {
+                RequestContext context,
+                LargeRequestMemory.Reservation held) {
+            this.held = held;
             this.request = request;
             this.revision = revision;
             this.response = response;
             this.context = context;
         }
 
-        CompletableFuture<RangeResponse> start(KeySpaceResponse first) {
-            return first.getResumeKey().isEmpty()
-                    ? CompletableFuture.completedFuture(finish())
-                    : Futures.started(() -> continueAfter(first))
-                            .whenComplete((_, _) -> ASSEMBLED_BYTES.addAndGet(-heldBytes));
-        }
-
         private CompletableFuture<RangeResponse> continueAfter(KeySpaceResponse page) {
             if (page.getResumeKey().isEmpty()) {
                 return CompletableFuture.completedFuture(finish());
             }
-            hold(page.getSerializedSize());
+            hold(page.getSerializedSize() + ENTRY_OVERHEAD_BYTES * page.getRange().getKvsCount());
             RangeRequest.Builder rest =
                     request.toBuilder().setKey(page.getResumeKey()).setRevision(revision);
             if (request.getLimit() > 0) {
@@ -137,12 +186,13 @@ final class RangeAssembler {
 
         private void hold(int sizeBytes) {
             heldBytes += sizeBytes;
-            if (ASSEMBLED_BYTES.addAndGet(sizeBytes) > maxBytes) {
-                throw heldBytes > maxBytes
-                        ? EtcdException.limitExceeded(
-                                "the response exceeds %d bytes; set a limit, or give the node a larger heap"
-                                        .formatted(maxBytes))
-                        : EtcdError.TOO_MANY_REQUESTS.exception();
+            if (heldBytes > memory.maxBytes()) {
+                throw EtcdException.limitExceeded(
+                        "the response needs more than %d bytes of memory; set a limit, or give the node a larger heap"
+                                .formatted(memory.maxBytes()));
+            }
+            if (heldBytes > held.sizeBytes() && !held.tryAdd(heldBytes - held.sizeBytes())) {
+                throw new MemoryInUseException(heldBytes);
             }
         }
 

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.watch;
 
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -49,7 +50,9 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     /** The streams that hold a part of a revision and its size, the oldest first. */
     private final SequencedMap<EtcdWatchStream, Long> assembling = new LinkedHashMap<>();
 
-    private long assemblingBytes;
+    private final LargeRequestMemory.Reservation assembled =
+            LargeRequestMemory.OF_PROCESS.newReservation();
+
     private int reads;
     private long intervalStartNanos = System.nanoTime();
 
@@ -128,7 +131,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     /** If incomplete revisions fill the budget, the oldest may exceed it to avoid a deadlock. */
     private @Nullable EtcdWatchStream exemptStream() {
         return !assembling.isEmpty()
-                        && resources.budget().usedBytes() - assemblingBytes
+                        && resources.budget().usedBytes() - assembled.sizeBytes()
                                 < resources.limits().maxUnsentBytes()
                 ? assembling.firstEntry().getKey()
                 : null;
@@ -178,7 +181,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         Long before =
                 sizeBytes == 0 ? assembling.remove(stream) : assembling.put(stream, sizeBytes);
         long growthBytes = sizeBytes - (before == null ? 0 : before);
-        assemblingBytes += growthBytes;
+        assembled.add(growthBytes);
         resources.budget().reserve(growthBytes);
     }
 

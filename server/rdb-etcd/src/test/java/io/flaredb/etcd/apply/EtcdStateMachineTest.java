@@ -5,18 +5,20 @@ import static io.flaredb.etcd.EtcdRequests.entries;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.RangeQuery;
-import io.flaredb.etcd.mvcc.ReadBudget;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.CompactionRequest;
@@ -34,6 +36,7 @@ import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -57,17 +60,15 @@ class EtcdStateMachineTest {
     private static final KeySpaceLayout LAYOUT =
             new KeySpaceLayout(Namespace.of(KeySpaceLayout.TYPE, "test"));
 
-    /**
-     * Allows three deleted and ten compared keys per entry, two scanned keys, and two changes per
-     * sweep step.
-     */
+    /** Allows three deleted keys, two scans with a few keys, and two changes per sweep step. */
     private static final ApplyLimits TINY =
             new ApplyLimits(
-                    3 * EntryAllowance.costOfDeleting(ByteString.copyFromUtf8("a")),
-                    10,
-                    2,
-                    1_000,
-                    1_000,
+                    3 * TxnRunner.costOfDeleting(ByteString.copyFromUtf8("a")),
+                    300_000,
+                    3_000,
+                    0,
+                    3_000,
+                    2_500,
                     2,
                     1_000,
                     2);
@@ -131,7 +132,12 @@ class EtcdStateMachineTest {
                                                                                         "t" + i))));
                         case 2 -> compact(state.getRevision() - random.nextInt(3));
                         case 3, 4 -> sweep();
-                        default -> request().setPut(put(key, "v" + i));
+                        default ->
+                                request()
+                                        .setPut(
+                                                put(
+                                                        key,
+                                                        "v".repeat(5_000 * random.nextInt(2)) + i));
                     });
             states.putIfAbsent(state().getRevision(), read(state().getRevision()));
             for (long revision = Math.max(2, state().getSweepRevision());
@@ -142,7 +148,7 @@ class EtcdStateMachineTest {
                         .isEqualTo(states.get(revision));
             }
         }
-        apply(request().setPut(put("z", "")));
+        putKeys(0, "a", "b", "c", "z");
         apply(compact(state().getRevision()));
         while (state().getSweepDeadlineMs() != 0) {
             apply(sweep());
@@ -156,7 +162,7 @@ class EtcdStateMachineTest {
 
     @Test
     void replayReturnsTheResponseThatWasTooLargeToApply() {
-        putKeys(0, "a", "b", "c");
+        List.of("a", "b", "c").forEach(key -> apply(request().setPut(put(key, "old"))));
         var txn =
                 request()
                         .setTxn(
@@ -171,25 +177,23 @@ class EtcdStateMachineTest {
                                                 RequestOp.newBuilder()
                                                         .setRequestPut(
                                                                 put("b", "new").setPrevKv(true))));
-        long revision = apply(txn).getReplayRevision();
+        KeySpaceResponse applied = apply(txn);
+        long revision = applied.getReplayRevision();
         putKeys(0, "a", "b");
 
         TxnResponse replayed =
                 Objects.requireNonNull(
-                                new TxnRunner(reader(), null, revision, ReadBudget.unlimited())
+                                new TxnRunner(reader(), revision, _ -> {})
                                         .run(
                                                 txn.build(),
-                                                TxnPlan.of(
-                                                        txn.build(),
-                                                        reader(),
-                                                        revision,
-                                                        ReadBudget.unlimited())))
+                                                TxnPlan.of(txn.build(), reader(), revision)))
                         .getTxn();
 
+        assertThat(applied.hasTxn()).isFalse();
         assertThat(revision).isEqualTo(4);
         assertThat(replayed.getResponses(0).getResponseDeleteRange().getDeleted()).isEqualTo(1);
         assertThat(entries(replayed.getResponses(1).getResponseRange().getKvsList()))
-                .containsExactly("b=", "c=");
+                .containsExactly("b=old", "c=old");
         assertThat(replayed.getResponses(2).getResponsePut().getPrevKv().getModRevision())
                 .isEqualTo(3);
     }
@@ -204,27 +208,93 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void deletionsInOneLogEntryShareTheLimit() {
+    void entryExecutesOneExpensiveWrite() {
         putKeys(0, "a", "b", "c", "d");
 
-        List<KeySpaceResponse> responses =
-                applyEntry(
-                        request().setDeleteRange(delete("a", "c")),
-                        request().setDeleteRange(delete("c", "e")));
-
-        assertThat(responses.getFirst().getDeleteRange().getDeleted()).isEqualTo(2);
-        assertThat(responses.getLast().getError().getMessage())
-                .isEqualTo("etcdserver: too many requests");
+        assertThatThrownBy(() ->
+                        applyEntry(
+                                request().setDeleteRange(delete("a", "c")).setIsExpensive(true),
+                                request().setDeleteRange(delete("c", "e")).setIsExpensive(true)))
+                .isInstanceOf(BlockedException.class);
     }
 
     @Test
-    void valuesThatPutsKeepCountAgainstTheLimitOfTheirEntry() {
-        apply(request().setPut(put("a", "v".repeat(400))));
-        var keep = request().setPut(put("a", "").setIgnoreValue(true));
+    void expensiveWritesLeaveTheAllowanceOfOthersInTheirEntry() {
+        putKeys(0, "a", "b", "c", "d");
+        var all = request().setDeleteRange(delete("a", "z"));
 
-        assertThat(applyEntry(keep, keep))
-                .extracting(each -> each.getError().getMessage())
-                .containsExactly("", "etcdserver: too many requests");
+        var responses =
+                applyEntry(
+                        all,
+                        all.clone().setIsExpensive(true),
+                        request().setDeleteRange(delete("a", "")));
+
+        assertThat(responses.get(0).getIsExpensive()).isTrue();
+        assertThat(responses.get(1).hasError()).isTrue();
+        assertThat(read(state().getRevision())).containsExactly("b=", "c=", "d=");
+    }
+
+    @Test
+    void valuesThatPutsKeepCountAgainstTheLimit() {
+        apply(request().setPut(put("a", "v".repeat(1_000))));
+
+        assertThat(
+                        apply(request().setPut(put("a", "").setIgnoreValue(true)))
+                                .getError()
+                                .getMessage())
+                .contains("kept values");
+    }
+
+    @Test
+    void rejectsATransactionWhoseResponseIsTooLargeAfterItsOwnPut() {
+        var txn =
+                TxnRequest.newBuilder()
+                        .addSuccess(
+                                RequestOp.newBuilder().setRequestPut(put("a", "v".repeat(3_000))))
+                        .addSuccess(RequestOp.newBuilder().setRequestRange(range("a", "")));
+
+        assertThat(apply(request().setTxn(txn)).getError().getMessage())
+                .contains("more than 3000 bytes");
+        assertThat(reader().head(ByteString.copyFromUtf8("a"))).isNull();
+    }
+
+    @Test
+    void lockFindsItsHolderBehindMoreKeysThanAWriteMayRead() {
+        putKeys(0, "a".repeat(400_000));
+        var txn =
+                TxnRequest.newBuilder()
+                        .addSuccess(RequestOp.newBuilder().setRequestPut(put("b", "")))
+                        .addSuccess(
+                                RequestOp.newBuilder()
+                                        .setRequestRange(range("a", "z").setLimit(1)));
+
+        assertThat(applyEntry(request().setTxn(txn)).getFirst().getReplayRevision()).isEqualTo(2);
+    }
+
+    @Test
+    void pastVersionHoldsNoValue() {
+        apply(request().setPut(put("a", "old")));
+        putKeys(0, "a");
+
+        KeyVersion past =
+                Objects.requireNonNull(
+                        reader().get(ByteString.copyFromUtf8("a"), ChangePosition.after(2)));
+
+        assertThat(past.change().getValue().size()).isZero();
+        assertThat(reader().value(past).toStringUtf8()).isEqualTo("old");
+    }
+
+    @Test
+    void keysOnlyRangeOfThePastReadsNoLargeValue() {
+        apply(request().setPut(put("a", "v".repeat(100_000))));
+        putKeys(0, "a");
+        MvccReader limited = reader().metered(ByteLimit.rejecting(10_000, "read", ""));
+
+        assertThat(
+                        new RangeQuery(limited, range("a", "").setKeysOnly(true).build(), _ -> {})
+                                .run(ChangePosition.after(2))
+                                .getKvsCount())
+                .isOne();
     }
 
     @Test
@@ -236,8 +306,8 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void rejectsComparisonsThatReadTooManyKeys() {
-        putKeys(0, "a", "b", "c", "d", "e", "f");
+    void rejectsComparisonsThatReadTooManyBytes() {
+        putKeys(0, "a".repeat(50_000));
         var all =
                 Compare.newBuilder()
                         .setKey(ByteString.copyFromUtf8("a"))
@@ -250,7 +320,7 @@ class EtcdStateMachineTest {
 
         assertThat(apply(request().setTxn(txn)).getTxn().getSucceeded()).isTrue();
         assertThat(apply(request().setTxn(txn.addCompare(all))).getError().getMessage())
-                .contains("read too many keys");
+                .contains("would read more than 300000 bytes");
     }
 
     @Test
@@ -371,7 +441,8 @@ class EtcdStateMachineTest {
 
     @CanIgnoreReturnValue
     private KeySpaceResponse apply(KeySpaceRequest.Builder request) {
-        return applyEntry(request).getFirst();
+        KeySpaceResponse first = applyEntry(request).getFirst();
+        return first.getIsExpensive() ? apply(request.clone().setIsExpensive(true)) : first;
     }
 
     private List<KeySpaceResponse> applyEntry(KeySpaceRequest.Builder... requests) {
@@ -395,6 +466,7 @@ class EtcdStateMachineTest {
                         Payloads.parse(KeySpaceResponse.parser(), ByteStrings.toProto(response)));
             }
             batch.commit();
+            executor.close();
             return responses;
         }
     }
@@ -408,7 +480,7 @@ class EtcdStateMachineTest {
     }
 
     private List<String> read(long revision) {
-        var all = new RangeQuery(reader(), range("\0", "\0").build(), ReadBudget.unlimited());
+        var all = new RangeQuery(reader(), range("\0", "\0").build(), _ -> {});
         return entries(all.run(ChangePosition.after(revision)).getKvsList());
     }
 }

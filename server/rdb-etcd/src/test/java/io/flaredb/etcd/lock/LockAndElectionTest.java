@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.etcd.EtcdRequests;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.CampaignRequest;
@@ -37,6 +38,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterAll;
@@ -120,12 +122,15 @@ class LockAndElectionTest {
                                 new EtcdKvService(client, binder),
                                 new EtcdLeaseService(client, binder),
                                 watches,
-                                5_000);
+                                new Semaphore(5_000),
+                                new Semaphore(10_000));
                 var server =
                         RpcServer.start(
                                 ANY_PORT,
                                 store.options().environment(),
-                                List.of(new EtcdLockService(runner)),
+                                List.of(
+                                        new EtcdLockService(runner),
+                                        new EtcdElectionService(runner)),
                                 Duration.ofSeconds(1),
                                 binder.loops())) {
             ManagedChannel channel = TestKeySpace.connect(server.address());
@@ -136,6 +141,17 @@ class LockAndElectionTest {
                     .hasRootCauseMessage("RESOURCE_EXHAUSTED: etcdserver: too many requests");
             unlock(channel, holder);
             assertThat(result(waiter).getKey().toStringUtf8()).isEqualTo("limit/31");
+
+            // A stored value counts while a call holds it.
+            keySpace.kv().put(EtcdRequests.put("large/1", "v".repeat(10_000)).build());
+            assertThatThrownBy(() ->
+                            result(
+                                    ElectionGrpc.newFutureStub(channel)
+                                            .leader(
+                                                    LeaderRequest.newBuilder()
+                                                            .setName(copyFromUtf8("large"))
+                                                            .build())))
+                    .hasMessageContaining("too many requests");
             channel.shutdownNow();
         }
     }

@@ -7,6 +7,7 @@ import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
@@ -15,6 +16,7 @@ import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.AuthGrpc;
@@ -45,6 +47,7 @@ import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.Channel;
@@ -54,6 +57,7 @@ import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.stub.MetadataUtils;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -61,10 +65,14 @@ import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import java.util.logging.Logger;
+import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -84,6 +92,7 @@ class EtcdAccessTest {
             "INVALID_ARGUMENT: etcdserver: authentication failed, invalid user ID or password";
 
     private final List<ManagedChannel> channels = new ArrayList<>();
+    private final SimpleMeterRegistry metrics = new SimpleMeterRegistry();
     private TestCertificates ca;
     private TestKeySpace space;
     private StoreServer forwardingStore;
@@ -93,7 +102,9 @@ class EtcdAccessTest {
     @BeforeAll
     void start(@TempDir Path directory) {
         ca = new TestCertificates(directory);
-        space = new TestKeySpace(directory.resolve("first"), newEnvironment());
+        space =
+                new TestKeySpace(
+                        directory.resolve("first"), newEnvironment().withMeterRegistry(metrics));
         admin =
                 FlareDb.connect(
                         space.cluster().pdAddress().toString(),
@@ -253,6 +264,61 @@ class EtcdAccessTest {
                 .map(each -> each.replaceAll(".* operation=(\\w+) .*", "$1"))
                 .containsExactly(
                         "EtcdRange", "EtcdLeaseRevoke", "EtcdLeaseTimeToLive", "EtcdUnlock");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void expensiveReadsLeaveThreadsForAnotherUserAndEndWhenCancelled(boolean forwarded) {
+        var root = connect(forwarded, ca.client("root").channelCredentials());
+        var bob = KVGrpc.newBlockingStub(connect(forwarded, ca.client("bob").channelCredentials()));
+        for (int i = 0; i < 8; i++) {
+            KVGrpc.newBlockingStub(root).put(put("slow/" + i + "k".repeat(1 << 20), "").build());
+        }
+        var count =
+                RequestOp.newBuilder()
+                        .setRequestRange(range("slow/", "slow0").setCountOnly(true))
+                        .build();
+        var slow = TxnRequest.newBuilder().addAllSuccess(Collections.nCopies(128, count)).build();
+        var stub = KVGrpc.newFutureStub(root).withDeadlineAfter(1, TimeUnit.MINUTES);
+        var reads =
+                Stream.generate(() -> stub.txn(slow))
+                        .limit(ReadLimits.DEFAULT.threads() * 2L)
+                        .toList();
+        var expensive = metrics.get("flaredb.reads.expensive").gauge();
+        await().atMost(Duration.ofMinutes(1))
+                .until(() -> expensive.value() > ReadLimits.DEFAULT.threads());
+
+        bob.withDeadlineAfter(1, TimeUnit.MINUTES).range(range("app/", "app0").build());
+        assertThat(reads).anyMatch(read -> !read.isDone());
+        reads.forEach(read -> read.cancel(true));
+
+        await().atMost(Duration.ofSeconds(30)).until(() -> expensive.value() == 0);
+    }
+
+    @Test
+    void largeRangesWaitForMemoryAndReleaseIt() {
+        var root = KVGrpc.newBlockingStub(connect(false, ca.client("root").channelCredentials()));
+        for (int i = 0; i < 5; i++) {
+            root.put(put("list/" + i, "v".repeat(1 << 20)).build());
+        }
+        var client =
+                new KeySpaceClient(
+                        forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        var memory = new LargeRequestMemory(5 << 20);
+        var all = range("list/", "list0").build();
+        var context = KeySpaceClient.asNode(Duration.ofMinutes(1));
+
+        var lists =
+                Stream.generate(() -> new RangeAssembler(client, memory).read(all, context))
+                        .limit(4)
+                        .toList();
+
+        assertThat(lists).allMatch(list -> list.join().getKvsCount() == 5);
+        assertThat(memory.usedBytes()).isZero();
+        assertThatThrownBy(
+                        new RangeAssembler(client, new LargeRequestMemory(1_000)).read(all, context)
+                                ::join)
+                .hasMessageContaining("more than 1000 bytes");
     }
 
     @Test

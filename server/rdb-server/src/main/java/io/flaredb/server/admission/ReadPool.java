@@ -1,25 +1,54 @@
 package io.flaredb.server.admission;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * A bounded thread pool for reads that may block on the disk. It uses daemon threads so that an
- * embedded store does not prevent JVM exit. Thread-safe.
+ * embedded store does not prevent JVM exit.
+ *
+ * <p>Clients are served in round-robin order. A client is a user, or else a connection. A read
+ * becomes <i>expensive</i> once it has reported {@link #EXPENSIVE_BYTES}. Expensive reads may
+ * occupy half of the threads, and those of one client a quarter. Any further one is stopped, and
+ * starts again in its turn. Thread-safe.
  */
 public final class ReadPool implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(ReadPool.class);
 
+    /** About 50 ms of work. */
+    static final long EXPENSIVE_BYTES = 16 << 20;
+
+    /** Stops an expensive read that must wait. The pool catches it. */
+    public static final class PostponedException extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        private PostponedException() {
+            super(null, null, false, false);
+        }
+    }
+
     private final ThreadPoolExecutor threads;
     private final ReadLimits limits;
     private final RequestMemoryBudget budget;
+    private final UserQuota quota = new UserQuota();
+
+    // Guarded by this. The executor's own queue has one call of runNext for each ready read.
+    private final FairQueue<Task> ready = new FairQueue<>();
+    private final FairQueue<Task> postponed = new FairQueue<>();
+    private final Multiset<Object> runningExpensive = HashMultiset.create();
 
     public ReadPool(ReadLimits limits) {
         this.limits = limits;
@@ -34,30 +63,137 @@ public final class ReadPool implements AutoCloseable {
                         Thread.ofPlatform().daemon().name("read-", 0).factory());
     }
 
-    /** Equivalent to {@link #submit(Runnable, int)} with a request size of 0. */
+    /**
+     * Queues a short read of the store itself, like {@link #submit(CallerIdentity, int, Consumer)}.
+     */
     public void submit(Runnable read) {
-        submit(read, 0);
+        submit(CallerIdentity.NODE, 0, _ -> read.run());
     }
 
     /**
      * Queues a read. Never blocks.
      *
-     * @param requestBytes the memory that the read holds while it is queued
+     * @param requestBytes the memory that the read holds until it ends
      * @throws RegionException ServerIsBusy, if the queue or memory budget is full or the pool is
      *     closed
      */
-    public void submit(Runnable read, int requestBytes) {
-        if (!budget.tryReserve(requestBytes)) {
+    public void submit(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
+        Task task = new Task(caller, requestBytes, read);
+        reserve(requestBytes);
+        if (!quota.tryReserve(task.user, task.quotaBytes(), limits.maxQueuedBytes() * 3 / 4)) {
+            release(requestBytes);
             throw RegionErrors.serverIsBusy();
         }
         try {
-            threads.execute(() -> {
-                budget.release(requestBytes);
-                read.run();
-            });
+            synchronized (this) {
+                threads.execute(this::runNext);
+                ready.add(task.client, task);
+            }
         } catch (RejectedExecutionException | OutOfMemoryError e) { // OOM: cannot create a thread
-            budget.release(requestBytes);
+            task.releaseMemory();
             throw RegionErrors.serverIsBusy();
+        }
+    }
+
+    private void runNext() {
+        Task task;
+        synchronized (this) {
+            task = ready.poll(_ -> true);
+        }
+        while (task != null) {
+            task.run();
+            task = task.workBytes < EXPENSIVE_BYTES ? null : nextExpensive();
+        }
+    }
+
+    private synchronized @Nullable Task nextExpensive() {
+        Task next = postponed.poll(this::mayRunExpensive);
+        if (next != null) {
+            next.becomeExpensive();
+        }
+        return next;
+    }
+
+    private boolean mayRunExpensive(Object client) {
+        return runningExpensive.size() < Math.max(1, limits.threads() / 2)
+                && runningExpensive.count(client) < Math.max(1, limits.threads() / 4);
+    }
+
+    /** Returns the number of expensive reads that are running or waiting. */
+    public synchronized int expensiveReads() {
+        return runningExpensive.size() + postponed.size();
+    }
+
+    /** One read. Confined to the thread that has taken it from a queue. */
+    private final class Task implements ReadProgress {
+        final String user;
+        final Object client;
+        final int requestBytes;
+        final Consumer<ReadProgress> read;
+        long workBytes;
+        boolean isExpensive;
+
+        Task(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
+            this.user = caller.userName();
+            this.client =
+                    user.isEmpty()
+                            ? Objects.<Object>requireNonNullElse(caller.address(), user)
+                            : user;
+            this.requestBytes = requestBytes;
+            this.read = read;
+        }
+
+        /** The minimum makes the quota cover the length of the queue too. */
+        long quotaBytes() {
+            return Math.max(
+                    (long) requestBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES,
+                    limits.maxQueuedBytes() / limits.maxQueued());
+        }
+
+        void run() {
+            try {
+                read.accept(this);
+            } catch (PostponedException _) {
+                synchronized (ReadPool.this) {
+                    postponed.add(client, this);
+                }
+                return;
+            } catch (RuntimeException | Error e) { // postponed reads may depend on this thread
+                log.error("a read failed unexpectedly", e);
+            }
+            releaseMemory();
+            if (isExpensive) {
+                synchronized (ReadPool.this) {
+                    runningExpensive.remove(client);
+                }
+            }
+        }
+
+        @Override
+        public void advance(long bytes) {
+            if (!isExpensive) {
+                workBytes += bytes;
+                if (workBytes >= EXPENSIVE_BYTES) {
+                    becomeExpensive();
+                }
+            } else if (threads.isShutdown()) {
+                throw RegionErrors.serverIsBusy();
+            }
+        }
+
+        void becomeExpensive() {
+            synchronized (ReadPool.this) {
+                if (!mayRunExpensive(client)) {
+                    throw new PostponedException();
+                }
+                runningExpensive.add(client);
+                isExpensive = true;
+            }
+        }
+
+        void releaseMemory() {
+            release(requestBytes);
+            quota.release(user, quotaBytes());
         }
     }
 

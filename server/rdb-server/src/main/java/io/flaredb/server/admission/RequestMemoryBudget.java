@@ -1,5 +1,7 @@
 package io.flaredb.server.admission;
 
+import com.google.protobuf.MessageLite;
+import io.flaredb.proto.kv.ExtensionRequest;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -8,7 +10,7 @@ import java.util.concurrent.atomic.AtomicLong;
  */
 public final class RequestMemoryBudget {
     /** The approximate overhead of a request: its call state, futures and queue nodes. */
-    static final int REQUEST_OVERHEAD_BYTES = 2_048;
+    public static final int REQUEST_OVERHEAD_BYTES = 2_048;
 
     private final AtomicLong reservedBytes = new AtomicLong();
     private final long maxBytes;
@@ -16,6 +18,19 @@ public final class RequestMemoryBudget {
 
     public RequestMemoryBudget(long maxBytes) {
         this.maxBytes = maxBytes;
+    }
+
+    /**
+     * Returns the size to reserve for a request. The decoded form of an extension's payload counts
+     * as at most half of the budget, so that one request leaves room for others.
+     */
+    public static int sizeOf(MessageLite request, long budgetBytes) {
+        int sizeBytes = request.getSerializedSize();
+        return request instanceof ExtensionRequest call
+                ? Math.max(
+                        sizeBytes,
+                        (int) Math.min((long) sizeBytes + call.getDecodedBytes(), budgetBytes / 2))
+                : sizeBytes;
     }
 
     /** Reserves memory for a request. Returns false if the budget is exhausted or closed. */

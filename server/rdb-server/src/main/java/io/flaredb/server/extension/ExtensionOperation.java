@@ -5,10 +5,12 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.RegionPeer;
 import io.grpc.Status;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -41,7 +43,7 @@ public sealed interface ExtensionOperation {
             Permissions permissions,
             @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
             @Nullable Function<RegionPeer, @Nullable ByteString> fromMemory,
-            Function<RegionPeer, ByteString> read)
+            BiFunction<RegionPeer, ReadProgress, ByteString> read)
             implements ExtensionOperation {}
 
     /**
@@ -54,11 +56,14 @@ public sealed interface ExtensionOperation {
     /**
      * A write, which the Raft log orders.
      *
+     * @param isExpensive whether applying it may take long. A store proposes one such write of each
+     *     user at a time.
      * @param audit describes an administrative action. Null for other writes.
      */
     record Update(
             Permissions permissions,
             Command.Extension command,
+            boolean isExpensive,
             Function<CommandResult.Opaque, ByteString> response,
             @Nullable Function<CommandResult.Opaque, AuditEntry> audit)
             implements ExtensionOperation {}

@@ -12,14 +12,17 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.SnapshotLostException;
+import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.admission.TieredMemoryBudget;
+import io.flaredb.server.admission.UserQuota;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
@@ -32,6 +35,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,6 +63,8 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     private final ClusterClient cluster;
     private final LongSupplier ownClusterId;
     private final TieredMemoryBudget budget;
+    private final UserQuota quota = new UserQuota();
+    private final long maxInFlightBytes;
     private final int maxResponseBytes;
     private volatile @Nullable WatchProxy watches;
     private volatile boolean closed;
@@ -80,6 +86,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             long maxInFlightBytes) {
         this.cluster = cluster;
         this.ownClusterId = clusterId;
+        this.maxInFlightBytes = maxInFlightBytes;
         this.budget = new TieredMemoryBudget(maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
     }
@@ -116,12 +123,13 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                             null));
             return;
         }
-        int sizeBytes = ((Message) request).getSerializedSize();
-        RequestMemoryBudget reserved =
-                budget.tryReserve(
+        int sizeBytes = RequestMemoryBudget.sizeOf((Message) request, maxInFlightBytes);
+        Runnable release =
+                tryReserve(
+                        context.caller().userName(),
                         sizeBytes,
                         method == KvMethod.LEASE_KEEP_ALIVE || method == KvMethod.EXTENSION_RENEW);
-        if (reserved == null) {
+        if (release == null) {
             responder.fail(
                     closed
                             ? noEffect(Code.UNAVAILABLE, SHUTTING_DOWN, null)
@@ -139,9 +147,17 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 local == null || deadline.isExpired()
                         ? cluster.send(method, request, user, page, deadline)
                         : cluster.sendLocalFirst(local, method, request, user, page, deadline);
+        if (method == KvMethod.EXTENSION_GET || method == KvMethod.EXTENSION_SCAN) {
+            outcome =
+                    repeatUntilSendable(
+                            outcome,
+                            context,
+                            deadline,
+                            () -> cluster.send(method, request, user, page, deadline));
+        }
         outcome.whenComplete((response, error) -> {
             page.release();
-            reserved.release(sizeBytes);
+            release.run();
             if (error == null) {
                 respond(method, response, context, responder);
             } else {
@@ -151,16 +167,63 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     }
 
     /**
+     * Returns the action that releases a request's memory, or null if the store or the user has
+     * none left.
+     */
+    private @Nullable Runnable tryReserve(String user, int sizeBytes, boolean isRenewal) {
+        // Like the budget, the quota has reserves for small requests and for renewals.
+        int eighths = isRenewal ? 8 : sizeBytes < CongestionWindow.MIN_REQUEST_BYTES ? 7 : 6;
+        long quotaBytes =
+                Math.min(
+                        (long) sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES,
+                        maxInFlightBytes * 6 / 8);
+        if (!quota.tryReserve(user, quotaBytes, maxInFlightBytes * eighths / 8)) {
+            return null;
+        }
+        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, isRenewal);
+        if (reserved == null) {
+            quota.release(user, quotaBytes);
+            return null;
+        }
+        return () -> {
+            reserved.release(sizeBytes);
+            quota.release(user, quotaBytes);
+        };
+    }
+
+    /**
      * Ends before the caller's deadline, because DEADLINE_EXCEEDED would not say whether a write
      * had an effect.
      */
-    static Duration timeoutFor(@Nullable Duration remaining) {
+    public static Duration timeoutFor(@Nullable Duration remaining) {
         if (remaining == null) {
             return DEFAULT_TIMEOUT;
         }
         long nanos = Math.max(0, remaining.toNanos());
         long responseNanos = Math.min(nanos / RESPONSE_TIME_DIVISOR, MAX_RESPONSE_TIME.toNanos());
         return Duration.ofNanos(Math.min(nanos - responseNanos, MAX_TIMEOUT.toNanos()));
+    }
+
+    /**
+     * Drops a response that cannot be buffered, and reads it again later. The clients of etcd would
+     * not retry.
+     */
+    private static <R> CompletableFuture<R> repeatUntilSendable(
+            CompletableFuture<R> attempt,
+            RequestContext context,
+            Deadline deadline,
+            Supplier<CompletableFuture<R>> read) {
+        return attempt.thenCompose(response ->
+                context.hasCapacityFor(response)
+                        ? CompletableFuture.completedFuture(response)
+                        : Futures.poll(() -> context.hasResponseCapacity() || deadline.isExpired())
+                                .thenCompose(_ ->
+                                        deadline.isExpired()
+                                                ? CompletableFuture.failedFuture(
+                                                        new UnavailableException(
+                                                                "the store has too many unsent responses"))
+                                                : repeatUntilSendable(
+                                                        read.get(), context, deadline, read)));
     }
 
     /** Returns the context that makes a region check the caller's permissions, not this store's. */
@@ -173,11 +236,14 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 : RegionContext.getDefaultInstance();
     }
 
-    /** Applies the rules of a local request if callers are not reading their responses. */
+    /**
+     * Applies the rules of a local request if callers are not reading their responses. An
+     * extension's reads have waited already, and it handles the responses of its writes.
+     */
     @SuppressWarnings("unchecked") // the copy has the type of the response
     private static <R> void respond(
             KvMethod<?, R> method, R response, RequestContext context, Responder<R> responder) {
-        if (context.hasCapacityFor(response)) {
+        if (response instanceof ExtensionResponse || context.hasCapacityFor(response)) {
             responder.respond(response);
         } else if (method.kind() == KvMethod.Kind.READ) {
             responder.fail(

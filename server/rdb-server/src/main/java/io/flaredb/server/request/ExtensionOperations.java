@@ -4,10 +4,13 @@ import com.google.common.collect.Lists;
 import com.google.common.collect.Maps;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
@@ -15,17 +18,23 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.transaction.RegionWriter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -34,6 +43,7 @@ final class ExtensionOperations {
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
     private final RegionRouter router;
+    private final Set<String> expensiveWriters = ConcurrentHashMap.newKeySet();
     private final Map<String, StoreExtension> byType =
             Maps.uniqueIndex(StoreExtension.loadAll(), StoreExtension::type);
 
@@ -83,14 +93,17 @@ final class ExtensionOperations {
         if (operation.permissions().needsAdmin()) {
             authorizer.requireClusterAdmin(logName, caller);
         }
-        KeyScope scope =
+        var scope =
                 new KeyScope.Anchored(
                         namespace.prefix(),
                         Lists.transform(
                                 operation.permissions().keys(), ExtensionOperations::accessOf));
         return switch (operation) {
             case ExtensionOperation.Query query when method.kind() == KvMethod.Kind.READ ->
-                    read(scope, request.getSerializedSize(), query);
+                    read(
+                            scope,
+                            RequestMemoryBudget.sizeOf(request, HeapBudget.QUEUED_READS.bytes()),
+                            query);
             case ExtensionOperation.Update update when method == methodOf(update.command()) ->
                     write(scope, request.getRequestId(), update, caller);
             case ExtensionOperation.Query _, ExtensionOperation.Update _ ->
@@ -117,7 +130,7 @@ final class ExtensionOperations {
                 scope,
                 sizeBytes,
                 fromMemory == null ? null : wrapping(fromMemory),
-                region -> responseOf(query.read().apply(region), region),
+                (region, progress) -> responseOf(query.read().apply(region, progress), region),
                 Footprint.NONE,
                 query.delay());
     }
@@ -131,25 +144,57 @@ final class ExtensionOperations {
     }
 
     private KvOperation<ExtensionResponse> write(
-            KeyScope scope, RequestId id, ExtensionOperation.Update update, CallerIdentity caller) {
+            KeyScope.Anchored scope,
+            RequestId id,
+            ExtensionOperation.Update update,
+            CallerIdentity caller) {
         Function<CommandResult.Opaque, ByteString> response = update.response();
         Function<CommandResult.Opaque, ExtensionOperation.AuditEntry> audit = update.audit();
         Bytes prefix = scope.firstKey();
-        return new KvOperation.Write<>(
-                KeyAccess.WRITE,
-                scope,
-                update.command(),
-                id,
-                0,
-                (result, _) -> {
-                    CommandResult.Opaque opaque = ResponseMapper.opaque(result);
+        Function<CommandResult.Opaque, ExtensionResponse> respond =
+                opaque -> {
                     if (audit != null) {
                         ExtensionOperation.AuditEntry entry = audit.apply(opaque);
                         authorizer.audit(
                                 entry.operation(), caller, entry.arguments(), entry.result());
                     }
                     return responseOf(response.apply(opaque), router.findLed(prefix));
+                };
+        if (update.isExpensive()) {
+            return new KvOperation.Transact<>(
+                    scope,
+                    id,
+                    writer ->
+                            writeExpensive(caller.userName(), writer, update.command())
+                                    .thenApply(ResponseMapper::opaque)
+                                    .thenApply(respond));
+        }
+        return new KvOperation.Write<>(
+                KeyAccess.WRITE,
+                scope,
+                update.command(),
+                id,
+                0,
+                (result, context) -> {
+                    CommandResult.Opaque opaque = ResponseMapper.opaque(result);
+                    boolean fits =
+                            opaque.details().size() < CongestionWindow.MIN_REQUEST_BYTES
+                                    || context.hasResponseCapacity();
+                    return respond.apply(
+                            fits
+                                    ? opaque
+                                    : new CommandResult.Opaque(opaque.retained(), Bytes.EMPTY));
                 });
+    }
+
+    /** Keeps a user from queueing many slow log entries ahead of the writes of others. */
+    private CompletableFuture<CommandResult> writeExpensive(
+            String user, RegionWriter writer, Command command) {
+        if (!expensiveWriters.add(user)) {
+            throw RegionErrors.serverIsBusy();
+        }
+        return Futures.started(() -> writer.writeOnce(command))
+                .whenComplete((_, _) -> expensiveWriters.remove(user));
     }
 
     private static ExtensionResponse responseOf(ByteString payload, @Nullable RegionPeer region) {

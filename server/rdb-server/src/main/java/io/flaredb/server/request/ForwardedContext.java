@@ -3,18 +3,22 @@ package io.flaredb.server.request;
 import io.flaredb.rpc.auth.CallerIdentity;
 import java.time.Duration;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The context of a request that a node has forwarded on behalf of a user.
+ * The context of a request that a node has forwarded to this store, or that this store forwards.
  *
  * @param caller the user
- * @param transport the context of the node's call
+ * @param transport the context of the call
+ * @param isSuperseded whether the request has ended through another attempt or a timeout
  */
-record ForwardedContext(CallerIdentity caller, RequestContext transport) implements RequestContext {
+record ForwardedContext(
+        CallerIdentity caller, RequestContext transport, BooleanSupplier isSuperseded)
+        implements RequestContext {
     @Override
     public boolean isCancelled() {
-        return transport.isCancelled();
+        return transport.isCancelled() || isSuperseded.getAsBoolean();
     }
 
     @Override

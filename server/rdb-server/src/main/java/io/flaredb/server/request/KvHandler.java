@@ -26,6 +26,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -165,7 +166,7 @@ public final class KvHandler {
         try {
             if (!target.getOnBehalfOf().isEmpty()) {
                 CallerIdentity user = authorizer.onBehalfOf(logName, context.caller(), target);
-                inFlight = inFlight.withContext(new ForwardedContext(user, context));
+                inFlight = inFlight.withContext(new ForwardedContext(user, context, () -> false));
             }
             operation =
                     authorizer.authorize(
@@ -298,19 +299,24 @@ public final class KvHandler {
                             null));
             return;
         }
+        AtomicBoolean ended = new AtomicBoolean();
+        var attempts =
+                new ForwardedContext(inFlight.context().caller(), inFlight.context(), ended::get);
         current.forward(
                 method,
                 request,
-                inFlight.context(),
-                localAttempt(method.context(request), operation, inFlight),
+                attempts,
+                localAttempt(method.context(request), operation, inFlight.withContext(attempts)),
                 new Responder<>() {
                     @Override
                     public void respond(R response) {
+                        ended.set(true);
                         inFlight.succeed(response);
                     }
 
                     @Override
                     public void fail(RequestFailure failure) {
+                        ended.set(true);
                         inFlight.fail(failure);
                     }
                 });

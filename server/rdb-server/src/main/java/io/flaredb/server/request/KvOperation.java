@@ -9,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.KeyReservations;
+import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.RegionWriter;
 import java.util.List;
@@ -50,7 +51,8 @@ sealed interface KvOperation<R> {
      * @param retainedBytes the memory that the operation holds while it is queued
      * @param fromMemory tries the read without blocking and returns null on a miss. Null if the
      *     operation always needs a read thread.
-     * @param read performs the read, given the region's replica. It may block.
+     * @param read performs the read, given the region's replica. It may block, and must report its
+     *     progress unless a page bounds its work.
      * @param footprint the CAS keys whose intents the read must wait for
      * @param delay postpones the read after ReadIndex; null for no delay
      */
@@ -58,7 +60,7 @@ sealed interface KvOperation<R> {
             KeyScope scope,
             int retainedBytes,
             @Nullable Function<RegionPeer, @Nullable R> fromMemory,
-            Function<RegionPeer, R> read,
+            BiFunction<RegionPeer, ReadProgress, R> read,
             Footprint footprint,
             @Nullable Function<RegionPeer, CompletableFuture<?>> delay)
             implements KvOperation<R> {
@@ -68,7 +70,13 @@ sealed interface KvOperation<R> {
                 @Nullable Function<RegionPeer, @Nullable R> fromMemory,
                 Function<RegionPeer, R> read,
                 Footprint footprint) {
-            this(scope, retainedBytes, fromMemory, read, footprint, null);
+            this(
+                    scope,
+                    retainedBytes,
+                    fromMemory,
+                    (region, _) -> read.apply(region),
+                    footprint,
+                    null);
         }
 
         Read(

@@ -7,6 +7,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -14,6 +15,7 @@ import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.DataCorruptionException;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
@@ -53,13 +55,14 @@ final class ReadHandler {
         }
 
         /** Reads from storage, or throws {@link BlockedException}. */
-        R run() {
+        R runOnStorage(ReadProgress progress) {
+            Function<RegionPeer, R> source = peer -> read.read().apply(peer, progress);
             if (!needsGuard()) {
-                return run(read.read());
+                return run(source);
             }
             try (var guard = transactions().guard(footprint)) {
                 guard.check();
-                R response = run(read.read());
+                R response = run(source);
                 guard.check();
                 return response;
             }
@@ -187,7 +190,7 @@ final class ReadHandler {
                         () ->
                                 CompletableFuture.supplyAsync(
                                         () -> {
-                                            respond(checked, request);
+                                            respond(checked, request, ReadProgress.IGNORED);
                                             return true;
                                         },
                                         pool::submit))
@@ -228,26 +231,31 @@ final class ReadHandler {
     private <R> void schedule(
             CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
         if (mayBlock) {
-            run(checked, request);
+            run(checked, request, ReadProgress.IGNORED);
             return;
         }
         try {
-            pool.submit(() -> run(checked, request), checked.read().retainedBytes());
+            pool.submit(
+                    request.context().caller(),
+                    checked.read().retainedBytes(),
+                    progress -> run(checked, request, progress));
         } catch (RuntimeException e) {
             request.fail(e);
         }
     }
 
-    private <R> void run(CheckedRead<R> checked, InFlightRequest<R> request) {
+    private <R> void run(
+            CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         try {
-            respond(checked, request);
+            respond(checked, request, progress);
         } catch (BlockedException _) {
             retryAfterIntents(checked, request);
         }
     }
 
-    /** Completes the request, or throws {@link BlockedException}. */
-    private <R> void respond(CheckedRead<R> checked, InFlightRequest<R> request) {
+    /** Completes the request, unless an intent blocks it or the pool postpones it. */
+    private <R> void respond(
+            CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         if (request.context().isCancelled()) {
             request.fail(CANCELLED);
             return;
@@ -262,8 +270,17 @@ final class ReadHandler {
         }
         R response;
         try {
-            response = checked.run();
-        } catch (BlockedException e) {
+            response =
+                    checked.runOnStorage(bytes -> {
+                        if (request.context().isCancelled()) {
+                            throw new CancellationException();
+                        }
+                        progress.advance(bytes);
+                    });
+        } catch (CancellationException _) {
+            request.fail(CANCELLED);
+            return;
+        } catch (BlockedException | ReadPool.PostponedException e) {
             throw e;
         } catch (RuntimeException | Error e) {
             fail(request, e);

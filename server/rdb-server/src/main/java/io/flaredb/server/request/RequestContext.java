@@ -16,8 +16,8 @@ public interface RequestContext {
     CallerIdentity caller();
 
     /**
-     * Returns whether the caller has cancelled the request or its deadline has passed. A queued
-     * read is then skipped. A write that has been accepted is not affected.
+     * Returns whether the caller has cancelled the request or its deadline has passed. A read then
+     * stops. A write that has been accepted is not affected.
      */
     default boolean isCancelled() {
         return false;

@@ -90,7 +90,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
         this.handler = handler;
         this.call = call;
         this.loop = loop;
-        this.storeBudget = storeBudget;
+        this.storeBudget = storeBudget.shareOf(caller);
         this.onClose = onClose;
         call.disableAutoRequest();
         call.setOnReadyThreshold(MAX_MESSAGE_BYTES);

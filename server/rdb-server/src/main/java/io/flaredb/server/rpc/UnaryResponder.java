@@ -41,7 +41,7 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
             ServerCallStreamObserver<R> call, Executor loop, ResponseMemoryBudget budget) {
         this.loop = loop;
         this.call = call;
-        this.budget = budget;
+        this.budget = budget.shareOf(caller);
         call.setOnCloseHandler(this::onClosed);
         call.setOnCancelHandler(this::onClosed);
     }

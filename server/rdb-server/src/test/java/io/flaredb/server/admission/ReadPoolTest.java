@@ -2,9 +2,13 @@ package io.flaredb.server.admission;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -51,14 +55,86 @@ class ReadPoolTest {
             pool.submit(() -> awaitUninterruptibly(disk));
         }
         int half = (int) (ReadLimits.DEFAULT.maxQueuedBytes() / 2);
-        pool.submit(done::incrementAndGet, half);
+        pool.submit(CallerIdentity.NODE, half, _ -> done.incrementAndGet());
 
-        assertThatThrownBy(() -> pool.submit(done::incrementAndGet, half))
+        assertThatThrownBy(
+                        () -> pool.submit(CallerIdentity.NODE, half, _ -> done.incrementAndGet()))
                 .isInstanceOf(RegionException.class);
 
         disk.countDown();
         pool.close();
         assertThat(done).hasValue(1);
+    }
+
+    @Test
+    void servesClientsInRoundRobinOrder() {
+        List<String> order = new CopyOnWriteArrayList<>();
+        CountDownLatch disk = new CountDownLatch(1);
+        try (ReadPool single = new ReadPool(new ReadLimits(1, 100, 1 << 20, 1, 1))) {
+            single.submit(() -> awaitUninterruptibly(disk));
+            for (String user : List.of("a", "a", "a", "b")) {
+                single.submit(CallerIdentity.user(user), 0, _ -> order.add(user));
+            }
+            disk.countDown();
+        }
+
+        assertThat(order).containsExactly("a", "b", "a", "a");
+    }
+
+    @Test
+    void oneUserCannotFillTheQueue() {
+        CountDownLatch disk = new CountDownLatch(1);
+        try (ReadPool small = new ReadPool(new ReadLimits(1, 4, 1 << 20, 1, 1))) {
+            try {
+                assertThatThrownBy(
+                                () -> {
+                                    while (true) {
+                                        small.submit(
+                                                CallerIdentity.user("a"),
+                                                0,
+                                                _ -> awaitUninterruptibly(disk));
+                                    }
+                                })
+                        .isInstanceOf(RegionException.class);
+                small.submit(CallerIdentity.user("b"), 0, _ -> done.incrementAndGet());
+            } finally {
+                disk.countDown();
+            }
+        }
+
+        assertThat(done).hasValue(1);
+    }
+
+    @Test
+    void expensiveReadsLeaveThreadsForOtherReadsAndOtherUsers() {
+        CountDownLatch disk = new CountDownLatch(1);
+        try (ReadPool small = new ReadPool(new ReadLimits(4, 100, 1 << 20, 1, 1))) {
+            try {
+                for (int i = 0; i < 10; i++) {
+                    small.submit(
+                            CallerIdentity.user("a"),
+                            0,
+                            progress -> {
+                                progress.advance(ReadPool.EXPENSIVE_BYTES);
+                                awaitUninterruptibly(disk);
+                                done.incrementAndGet();
+                            });
+                }
+                small.submit(CallerIdentity.user("a"), 0, _ -> done.incrementAndGet());
+                small.submit(
+                        CallerIdentity.user("b"),
+                        0,
+                        progress -> {
+                            progress.advance(ReadPool.EXPENSIVE_BYTES);
+                            done.incrementAndGet();
+                        });
+
+                await().until(() -> done.get() == 2 && small.expensiveReads() == 10);
+            } finally {
+                disk.countDown();
+            }
+            await().until(() -> done.get() == 12 && small.expensiveReads() == 0);
+        }
     }
 
     private static void awaitUninterruptibly(CountDownLatch disk) {

@@ -69,6 +69,17 @@ class KvProxyTest {
     }
 
     @Test
+    void oneUserCannotExhaustTheBudget() {
+        KvProxy shared = new KvProxy(cluster, () -> 0, 1 << 20, 64 << 10);
+        for (int i = 0; i < 20; i++) {
+            put(shared, CallerIdentity.user("busy"), 4_096);
+        }
+
+        assertThat(put(shared, CallerIdentity.user("busy"), 4_096).failure).isDone();
+        assertThat(put(shared, CallerIdentity.user("other"), 4_096).failure).isNotDone();
+    }
+
+    @Test
     void closeFailsRequestsInFlightAndRejectsNewOnes() {
         Put inFlight = put();
         proxy.close();
@@ -98,7 +109,12 @@ class KvProxyTest {
     }
 
     private Put put(int valueBytes) {
+        return put(proxy, CallerIdentity.ANONYMOUS, valueBytes);
+    }
+
+    private static Put put(KvProxy proxy, CallerIdentity caller, int valueBytes) {
         Put put = new Put();
+        put.caller = caller;
         proxy.forward(
                 KvMethod.RAW_PUT,
                 RawPutRequest.newBuilder()
@@ -114,10 +130,11 @@ class KvProxyTest {
     private static final class Put implements RequestContext, Responder<RawPutResponse> {
         final CompletableFuture<RequestFailure> failure = new CompletableFuture<>();
         volatile boolean cancelled;
+        volatile CallerIdentity caller = CallerIdentity.ANONYMOUS;
 
         @Override
         public CallerIdentity caller() {
-            return CallerIdentity.ANONYMOUS;
+            return caller;
         }
 
         @Override

@@ -55,6 +55,8 @@ final class StoreRpcClient {
     /** The backoff of a request that had too little time left for the current latency. */
     private static final long LATE_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    private static final long CANCELLATION_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
     private final ChannelPool channels;
     private final RegionLocator locator;
     private final StoreHealth health;
@@ -208,6 +210,10 @@ final class StoreRpcClient {
                 if (canHedge) {
                     scheduleTimeout(call, attemptTimeoutNanos);
                 }
+                if (method.effect() == StoreMethod.Effect.NONE
+                        && state.deadline().isCancellable()) {
+                    pollCancellation(call);
+                }
             } catch (Error e) { // for example, out of memory
                 state.recordUnresolvedAttempt();
                 throw e;
@@ -224,6 +230,26 @@ final class StoreRpcClient {
                 finished.set(true);
                 call.cancel();
             }
+        }
+
+        /** Ends a forwarded read whose caller has gone, so that the store stops executing it. */
+        private void pollCancellation(UnaryCall<R> call) {
+            Runnable stop =
+                    timer.after(
+                            CANCELLATION_POLL_NANOS,
+                            () -> {
+                                if (state.deadline().isCancelled()) {
+                                    if (finished.compareAndSet(false, true)) {
+                                        state.hedge(
+                                                new RetryableException(
+                                                        "the caller has cancelled the read"));
+                                    }
+                                    call.cancel();
+                                } else if (!timer.isClosed()) {
+                                    pollCancellation(call);
+                                }
+                            });
+            call.result().whenComplete((response, error) -> stop.run());
         }
 
         private void scheduleTimeout(UnaryCall<R> call, long nanos) {
