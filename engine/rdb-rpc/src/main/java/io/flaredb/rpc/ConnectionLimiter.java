@@ -2,6 +2,7 @@ package io.flaredb.rpc;
 
 import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.AnonymousTrafficLimiter;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
@@ -46,7 +47,8 @@ import org.slf4j.LoggerFactory;
  * <ul>
  *   <li>A store's connection is always admitted. With TLS, a store has a node certificate. Without
  *       TLS, it identifies itself by its user agent.
- *   <li>With TLS, a connection stays pending until a call has been authenticated.
+ *   <li>With TLS, a connection stays pending until a call has been authenticated. Until then, it
+ *       has an {@link AnonymousTrafficLimiter}. The number of such connections depends on the heap.
  *   <li>If all client slots are taken, a client's call fails with RESOURCE_EXHAUSTED and its
  *       connection is closed. Health checks are still served.
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
@@ -64,6 +66,9 @@ final class ConnectionLimiter {
     /** Replaced connections close asynchronously, so this many may exceed the total limit. */
     private static final int MAX_CLOSING = 4;
 
+    /** The memory of a TLS connection with partly received input. */
+    private static final int CONNECTION_BYTES = 32 << 10;
+
     private static final Logger LOG = LoggerFactory.getLogger(ConnectionLimiter.class);
     private static final Attributes.Key<Connection> CONNECTION =
             Attributes.Key.create("connection");
@@ -80,6 +85,7 @@ final class ConnectionLimiter {
     private record Endpoints(@Nullable SocketAddress local, @Nullable SocketAddress remote) {}
 
     private final ConnectionLimits limits;
+    private final long maxPending;
     private final Duration firstCallTimeout;
     private final LongSupplier nanoClock;
     private final boolean authenticates;
@@ -94,16 +100,19 @@ final class ConnectionLimiter {
     /**
      * Creates a limiter.
      *
+     * @param anonymousBytes the memory for connections that have not authenticated
      * @param firstCallTimeout how long a connection may stay pending
      * @param authenticates whether the server authenticates its callers
      */
     ConnectionLimiter(
             ConnectionLimits limits,
+            long anonymousBytes,
             Duration firstCallTimeout,
             LongSupplier nanoClock,
             boolean authenticates) {
         this.authenticates = authenticates;
         this.limits = limits;
+        this.maxPending = authenticates ? anonymousBytes / CONNECTION_BYTES : Long.MAX_VALUE;
         this.firstCallTimeout = firstCallTimeout;
         this.nanoClock = nanoClock;
     }
@@ -157,13 +166,17 @@ final class ConnectionLimiter {
 
     private synchronized boolean tryAccept(Channel channel, boolean needsFirstCall) {
         int open = count(State.PENDING) + count(State.CLIENT) + count(State.STORE);
-        if (open >= limits.total() && !tryEvictOldestPending()) {
+        if ((open >= limits.total() || pending.size() >= maxPending) && !tryEvictOldestPending()) {
             return false;
         }
         Connection connection = new Connection(channel, needsFirstCall);
         counts[State.PENDING.ordinal()]++;
         pending.add(connection);
         byEndpoints.put(connection.endpoints, connection);
+        if (authenticates) {
+            channel.pipeline()
+                    .addFirst(new AnonymousTrafficLimiter(connection::isAdmitted, nanoClock));
+        }
         channel.pipeline().addFirst(connection);
         channel.closeFuture().addListener(_ -> remove(connection));
         return true;

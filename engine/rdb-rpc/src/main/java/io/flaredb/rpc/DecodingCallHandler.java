@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
 import com.google.protobuf.Message;
+import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.grpc.BindableService;
 import io.grpc.KnownLength;
 import io.grpc.Metadata;
@@ -94,7 +95,10 @@ final class DecodingCallHandler<Q, R> implements ServerCallHandler<InputStream, 
     }
 
     private InputStream decompress(InputStream compressed) throws IOException {
-        int limit = Math.min(maxBytes, MAX_DECOMPRESSED_BYTES);
+        int limit =
+                Math.min(
+                        Math.min(maxBytes, MAX_DECOMPRESSED_BYTES),
+                        InboundMemoryLimiter.maxRequestBytes());
         byte[] message = compressed.readNBytes(limit + 1);
         if (message.length > limit) {
             throw new IOException(

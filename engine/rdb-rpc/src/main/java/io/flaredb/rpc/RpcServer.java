@@ -6,9 +6,9 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
 import io.flaredb.rpc.auth.AuditInterceptor;
 import io.flaredb.rpc.auth.AuditLog;
-import io.flaredb.rpc.auth.CallRejector;
 import io.flaredb.rpc.auth.MessageAccessInterceptor;
 import io.flaredb.rpc.auth.PeerCertificate;
+import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.BindableService;
 import io.grpc.Codec;
@@ -93,8 +93,7 @@ public final class RpcServer implements AutoCloseable {
     private final StreamRegistry internalStreams =
             new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
     private final MutableHandlerRegistry internalServices;
-    private final InboundMemoryLimiter internalMemory;
-    private final InboundMemoryLimiter clientMemory;
+    private final InboundMemoryLimiter memory;
     private final ConnectionLimiter connections;
     private final HostAndPort address;
     private final Duration grace;
@@ -109,8 +108,7 @@ public final class RpcServer implements AutoCloseable {
             HealthReporter health,
             StreamRegistry builtInStreams,
             MutableHandlerRegistry internalServices,
-            InboundMemoryLimiter internalMemory,
-            InboundMemoryLimiter clientMemory,
+            InboundMemoryLimiter memory,
             ConnectionLimiter connections,
             ServerEnvironment environment,
             @Nullable TlsConnectionGuard tls,
@@ -120,8 +118,7 @@ public final class RpcServer implements AutoCloseable {
         this.server = server;
         this.builtInStreams = builtInStreams;
         this.internalServices = internalServices;
-        this.internalMemory = internalMemory;
-        this.clientMemory = clientMemory;
+        this.memory = memory;
         this.connections = connections;
         this.health = health;
         this.environment = environment;
@@ -228,26 +225,17 @@ public final class RpcServer implements AutoCloseable {
                         .decompressorRegistry(NO_DECOMPRESSORS)
                         .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                         .fallbackHandlerRegistry(internalServices);
-        InboundMemoryLimiter clientMemory = new InboundMemoryLimiter(maxInFlightBytes);
         for (BindableService service :
                 List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
             ServerServiceDefinition definition = bind(service, MAX_BUILT_IN_MESSAGE_BYTES, access);
-            clientMemory.add(definition.getServiceDescriptor());
             builder.addService(ServerInterceptors.intercept(definition, builtInStreams));
         }
         for (BindableService service : services) {
             ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
             builder.addService(definition);
-            clientMemory.add(definition.getServiceDescriptor());
             health.addService(definition.getServiceDescriptor().getName());
         }
-        InboundMemoryLimiter internalMemory =
-                new InboundMemoryLimiter(HeapBudget.PEER_MESSAGES.bytes());
-        builder.addStreamTracerFactory(clientMemory)
-                .addStreamTracerFactory(internalMemory)
-                .intercept(clientMemory)
-                .addStreamTracerFactory(
-                        InboundProgress.FACTORY) // serves the calls of both limiters
+        builder.addStreamTracerFactory(InboundProgress.FACTORY)
                 .intercept(new EagerHeadersInterceptor());
 
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
@@ -256,16 +244,23 @@ public final class RpcServer implements AutoCloseable {
         ConnectionLimiter connections =
                 new ConnectionLimiter(
                         environment.connectionLimits(),
+                        maxInFlightBytes,
                         keepAlive,
                         environment.clock().monotonicClock(),
                         access.isEnabled());
         builder.channelFactory(connections.listenChannels(tls == null ? _ -> {} : tls::add, true))
-                .addTransportFilter(connections.lookup())
-                .intercept(connections.admission());
+                .addTransportFilter(connections.lookup());
+        InboundMemoryLimiter memory =
+                new InboundMemoryLimiter(
+                        maxInFlightBytes,
+                        MAX_INBOUND_MESSAGE_BYTES,
+                        access.isEnabled(),
+                        environment.clock().monotonicClock());
+        memory.install(builder, ConnectionLimiter::channelOf);
+        builder.intercept(connections.admission());
         if (access.isEnabled()) {
             // The last interceptor runs first.
             builder.addTransportFilter(PeerCertificate.reader(access))
-                    .addStreamTracerFactory(CallRejector.FACTORY)
                     .intercept(new AccessInterceptor(access));
         }
         Server server = builder.build();
@@ -288,8 +283,7 @@ public final class RpcServer implements AutoCloseable {
                 health,
                 builtInStreams,
                 internalServices,
-                internalMemory,
-                clientMemory,
+                memory,
                 connections,
                 environment,
                 tls,
@@ -339,16 +333,17 @@ public final class RpcServer implements AutoCloseable {
      * instead of waiting for them.
      */
     public void add(BindableService service) {
-        register(bind(service, MAX_INBOUND_MESSAGE_BYTES, access), internalMemory);
+        ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
+        memory.addPeerService(definition.getServiceDescriptor());
+        register(definition);
     }
 
     /** Like {@link #add}, but the requests count against the clients' inbound memory limit. */
     public void addForClients(BindableService service, int maxRequestBytes) {
-        register(bind(service, maxRequestBytes, access), clientMemory);
+        register(bind(service, maxRequestBytes, access));
     }
 
-    private void register(ServerServiceDefinition definition, InboundMemoryLimiter memory) {
-        memory.add(definition.getServiceDescriptor());
+    private void register(ServerServiceDefinition definition) {
         internalServices.addService(ServerInterceptors.intercept(definition, internalStreams));
     }
 
@@ -384,8 +379,8 @@ public final class RpcServer implements AutoCloseable {
         return connections;
     }
 
-    InboundMemoryLimiter clientMemory() {
-        return clientMemory;
+    InboundMemoryLimiter memory() {
+        return memory;
     }
 
     /** Returns the event loop on which the calling handler runs. */

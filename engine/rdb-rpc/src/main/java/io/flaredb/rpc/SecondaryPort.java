@@ -1,7 +1,6 @@
 package io.flaredb.rpc;
 
 import io.flaredb.net.HostAndPort;
-import io.flaredb.rpc.auth.CallRejector;
 import io.flaredb.rpc.auth.PeerCertificate;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.Attributes;
@@ -96,7 +95,6 @@ public final class SecondaryPort implements AutoCloseable {
         health = new HealthReporter(environment.clock()::nanoTime);
 
         // For gRPC the port is plaintext, because TLS must end before the protocol is known.
-        InboundMemoryLimiter memory = primary.clientMemory();
         NettyServerBuilder builder =
                 RpcServer.newBuilder(
                                 listen,
@@ -106,11 +104,9 @@ public final class SecondaryPort implements AutoCloseable {
                         .decompressorRegistry(DecompressorRegistry.getDefaultInstance())
                         .handshakeTimeout(Long.MAX_VALUE, TimeUnit.MILLISECONDS) // HTTP/1 has none
                         .channelFactory(connections.listenChannels(this::onAccepted, false))
-                        .addStreamTracerFactory(memory)
-                        .addStreamTracerFactory(CallRejector.FACTORY)
-                        .intercept(memory)
                         .intercept(new EagerHeadersInterceptor());
         filters.forEach(builder::addTransportFilter);
+        primary.memory().install(builder, ConnectionLimiter::channelOf);
         interceptors.forEach(builder::intercept);
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
             builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
@@ -123,7 +119,6 @@ public final class SecondaryPort implements AutoCloseable {
         for (BindableService service : services) {
             ServerServiceDefinition definition =
                     DecodingCallHandler.bind(service, RpcServer.MAX_INBOUND_MESSAGE_BYTES);
-            memory.add(definition.getServiceDescriptor());
             builder.addService(definition);
         }
         server = builder.build();

@@ -43,7 +43,7 @@ class InboundMemoryLimiterTest {
         server =
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0),
-                        ServerEnvironment.DEFAULT,
+                        ServerEnvironment.DEFAULT.withClock(new TimeSource(() -> 0, () -> 0)),
                         List.of(slow),
                         Duration.ofSeconds(10),
                         new EventLoops(),

@@ -78,14 +78,16 @@ public final class EtcdServer implements AutoCloseable {
                         new EtcdLockService(recipes),
                         terminator.guard(new EtcdElectionService(recipes)),
                         terminator.guard(new EtcdWatchService(watches)));
+        EtcdAuthenticator authenticator = new EtcdAuthenticator(environment.accessControl());
         server =
                 new SecondaryPort(
                         store.rpc(),
                         address,
                         services,
-                        new EtcdAuthenticator(environment.accessControl()),
+                        authenticator,
                         new JsonGateway(
                                 services,
+                                authenticator,
                                 keySpace,
                                 new RpcMetrics(environment.meterRegistry()),
                                 store.responseBudget(),

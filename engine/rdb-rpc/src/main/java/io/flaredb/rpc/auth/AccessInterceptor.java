@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  * the call's headers, so the server buffers no request of a denied call. An accepted call has its
  * {@link CallerIdentity#current} set.
  *
- * <p>It must be the first interceptor, and the server needs {@link PeerCertificate#reader} and
- * {@link CallRejector#FACTORY}. Thread-safe.
+ * <p>It must be the first interceptor, and the server needs {@link PeerCertificate#reader}.
+ * Thread-safe.
  */
 public final class AccessInterceptor implements ServerInterceptor {
     private static final Metadata.Key<String> AUTHORIZATION =
@@ -60,7 +60,8 @@ public final class AccessInterceptor implements ServerInterceptor {
                 return next.startCall(call, headers); // as an anonymous caller
             }
             access.audit().denied(caller, operationOf(method), e.getStatus());
-            return CallRejector.reject(call, e.getStatus());
+            call.close(e.getStatus(), new Metadata());
+            return new ServerCall.Listener<>() {};
         }
         return Contexts.interceptCall(
                 Context.current().withValue(CallerIdentity.CONTEXT_KEY, caller),

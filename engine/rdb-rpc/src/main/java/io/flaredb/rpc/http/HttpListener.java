@@ -3,11 +3,13 @@ package io.flaredb.rpc.http;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.CannotListenException;
 import io.grpc.netty.shaded.io.netty.bootstrap.ServerBootstrap;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFutureListener;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
+import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInitializer;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -58,6 +60,9 @@ public final class HttpListener implements AutoCloseable {
 
     private static final Duration CONNECTION_TIMEOUT = Duration.ofSeconds(30);
     private static final int MAX_BODY_BYTES = 128 * 1024;
+
+    /** Includes framing, which can make a small body retain many buffers. */
+    private static final int MAX_INPUT_BYTES = 4 * MAX_BODY_BYTES;
 
     /** A page may load only this server's files, runs no inline script, and cannot be framed. */
     private static final String CONTENT_SECURITY_POLICY =
@@ -136,6 +141,7 @@ public final class HttpListener implements AutoCloseable {
                         connections.remove(channel);
                         timeout.cancel(false);
                     });
+            channel.pipeline().addLast(new InputLimit());
             if (tls != null) {
                 SSLEngine engine = tls.createSSLEngine();
                 engine.setUseClientMode(false);
@@ -155,6 +161,23 @@ public final class HttpListener implements AutoCloseable {
         }
     }
 
+    /** Closes a connection that sends more than one request can need. */
+    private static final class InputLimit extends ChannelInboundHandlerAdapter {
+        private long receivedBytes;
+
+        @Override
+        public void channelRead(ChannelHandlerContext context, Object message) {
+            ByteBuf input = (ByteBuf) message;
+            receivedBytes += input.readableBytes();
+            if (receivedBytes <= MAX_INPUT_BYTES) {
+                context.fireChannelRead(input);
+            } else {
+                input.release();
+                context.close();
+            }
+        }
+    }
+
     /** Responds to the first request of a connection. */
     private final class Exchange extends SimpleChannelInboundHandler<FullHttpRequest> {
         private boolean started;
@@ -166,6 +189,8 @@ public final class HttpListener implements AutoCloseable {
                 return;
             }
             started = true;
+            // It would queue a response for each pipelined request with an Expect header.
+            context.pipeline().remove(HttpObjectAggregator.class);
             connections.add(channel);
             String path = new QueryStringDecoder(request.uri()).rawPath();
             var _ =

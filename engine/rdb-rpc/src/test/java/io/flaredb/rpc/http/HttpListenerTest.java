@@ -6,6 +6,7 @@ import io.flaredb.net.HostAndPort;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
+import java.net.SocketException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -59,6 +60,21 @@ class HttpListenerTest {
         assertThat(send("GET /api/echo HTTP/1.1"))
                 .startsWith("HTTP/1.1 405")
                 .contains("allow: POST");
+    }
+
+    @Test
+    void closesAConnectionThatSendsMoreThanARequestNeeds() {
+        String padding = ("1;" + "x".repeat(1_000) + "\r\na\r\n").repeat(1_000);
+        try {
+            assertThat(
+                            send(
+                                    "POST /api/echo HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n"
+                                            + padding
+                                            + "0"))
+                    .isEmpty();
+        } catch (IOException e) {
+            assertThat(e).isInstanceOf(SocketException.class); // the unread input causes a reset
+        }
     }
 
     @Test

@@ -12,9 +12,7 @@ import io.grpc.ServerCall;
 import io.grpc.ServerCallHandler;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
-import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
-import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpResponseStatus;
 import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
@@ -48,13 +46,13 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private volatile boolean cancelled;
 
     private Listener<Q> listener = new Listener<>() {};
-    private @Nullable JsonRequestReader requests; // null after the half-close
+    private boolean halfClosed;
     private long demand;
-    private ByteBuf unaryResponse = Unpooled.EMPTY_BUFFER;
+    private @Nullable JsonMessage unaryResponse;
     private @Nullable Status result; // not null once the call is closed
 
     /**
-     * @param budget counts a unary response in JSON, which is larger than its message
+     * @param budget counts a unary response until it has been sent
      * @param onEnded receives the status after the response has been sent or dropped
      */
     GatewayCall(
@@ -67,7 +65,6 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
         this.method = method;
         this.transport = transport;
         this.body = body;
-        this.requests = body.read();
         this.responder = responder;
         this.budget = budget;
         this.onEnded = onEnded;
@@ -96,8 +93,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
                                 ((PrototypeMarshaller<Q>) method.getRequestMarshaller())
                                         .getMessagePrototype());
         boolean isSingle = method.getType().clientSendsOneMessage();
-        while (requests != null && result == null) {
-            JsonRequestReader reader = requests;
+        while (!halfClosed && result == null) {
+            JsonRequestReader reader = body.reader();
             if (isSingle || reader.hasNext()) {
                 if (demand == 0) {
                     return;
@@ -106,7 +103,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
                 listener.onMessage((Q) reader.next(prototype));
             }
             if (isSingle || !reader.hasNext()) {
-                requests = null;
+                halfClosed = true;
                 body.release();
                 listener.onHalfClose();
             }
@@ -126,8 +123,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
             onLoop(responder::abort);
             return;
         }
-        ByteBuf json = JsonResponses.message((Message) message, streamsResponses);
-        int sizeBytes = json.readableBytes();
+        JsonMessage json = new JsonMessage((Message) message);
+        int sizeBytes = json.heldBytes();
         unsentBytes.addAndGet(sizeBytes);
         onLoop(() -> {
             if (!streamsResponses) {
@@ -135,7 +132,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
                 budget.reserve(sizeBytes);
                 responder.ended().addListener(_ -> budget.release(sizeBytes));
             } else if (result == null) {
-                responder.sendPart(HttpResponseStatus.OK, json).addListener(_ -> onSent(sizeBytes));
+                responder.sendPart(json).addListener(_ -> onSent(sizeBytes));
             }
         });
     }
@@ -177,8 +174,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
             responder.sendLastPart(
                     JsonResponses.httpStatusOf(status),
                     status.isOk() ? Unpooled.EMPTY_BUFFER : JsonResponses.error(status, true));
-        } else if (status.isOk()) {
-            responder.send(HttpResponseStatus.OK, HttpResponder.JSON, unaryResponse);
+        } else if (status.isOk() && unaryResponse != null) {
+            responder.send(unaryResponse);
         } else {
             responder.fail(status);
         }
@@ -187,7 +184,6 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private void end(boolean wasSent) {
         Status status = wasSent ? Objects.requireNonNull(result) : Status.CANCELLED;
         result = status;
-        requests = null;
         cancelled |= !wasSent;
         callService(cancelled ? listener::onCancel : listener::onComplete);
         context.cancel(null);

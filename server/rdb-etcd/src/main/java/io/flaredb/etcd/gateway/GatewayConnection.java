@@ -1,18 +1,20 @@
 package io.flaredb.etcd.gateway;
 
 import io.grpc.Status;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelDuplexHandler;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelPromise;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpContent;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpObject;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpRequest;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpUtil;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.LastHttpContent;
 import io.grpc.netty.shaded.io.netty.util.ReferenceCountUtil;
 import java.time.Duration;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -36,7 +38,7 @@ final class GatewayConnection extends ChannelDuplexHandler {
     record Exchange(HttpRequest request, RequestBody body, HttpResponder responder) {}
 
     private final GatewayLimits limits;
-    private final AtomicLong totalBodyBytes;
+    private final BiFunction<HttpRequest, Channel, RequestBody> bodies;
     private final Consumer<Exchange> handler;
     private @Nullable Exchange current;
     private boolean receiving;
@@ -46,9 +48,12 @@ final class GatewayConnection extends ChannelDuplexHandler {
     /**
      * @param handler receives each complete request, and must end its response
      */
-    GatewayConnection(GatewayLimits limits, AtomicLong totalBodyBytes, Consumer<Exchange> handler) {
+    GatewayConnection(
+            GatewayLimits limits,
+            BiFunction<HttpRequest, Channel, RequestBody> bodies,
+            Consumer<Exchange> handler) {
         this.limits = limits;
-        this.totalBodyBytes = totalBodyBytes;
+        this.bodies = bodies;
         this.handler = handler;
     }
 
@@ -81,7 +86,7 @@ final class GatewayConnection extends ChannelDuplexHandler {
             Exchange exchange =
                     new Exchange(
                             request,
-                            new RequestBody(limits, totalBodyBytes),
+                            bodies.apply(request, context.channel()),
                             new HttpResponder(context, request));
             current = exchange;
             receiving = true;
@@ -106,18 +111,19 @@ final class GatewayConnection extends ChannelDuplexHandler {
                                     "the HTTP request is malformed, or its headers are too large"));
             return;
         }
+        if (part instanceof HttpRequest request) {
+            exchange.body().expect(HttpUtil.getContentLength(request, 0L));
+            if (HttpUtil.is100ContinueExpected(request)) {
+                exchange.responder().sendContinue();
+            }
+        }
         if (part instanceof HttpContent content) {
             exchange.body().append(content.content());
         }
         if (part instanceof LastHttpContent) {
             receiving = false;
             cancelTimer();
-            Status rejection = exchange.body().rejection();
-            if (rejection == null) {
-                handler.accept(exchange);
-            } else {
-                exchange.responder().fail(rejection);
-            }
+            handler.accept(exchange);
         }
     }
 

@@ -2,9 +2,10 @@ package io.flaredb.etcd.gateway;
 
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
+import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
-import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultHttpContent;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultFullHttpResponse;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultHttpResponse;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultLastHttpContent;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpHeaderNames;
@@ -58,6 +59,10 @@ final class HttpResponder {
         ended.trySuccess(false);
     }
 
+    void sendContinue() {
+        context.writeAndFlush(new DefaultFullHttpResponse(version, HttpResponseStatus.CONTINUE));
+    }
+
     void fail(Status status) {
         send(JsonResponses.httpStatusOf(status), JSON, JsonResponses.error(status, false));
     }
@@ -69,12 +74,33 @@ final class HttpResponder {
         finish(body);
     }
 
-    /** Sends a part of a stream. Only the first part determines the status. */
-    ChannelFuture sendPart(HttpResponseStatus status, ByteBuf part) {
-        startStream(status);
-        return context.writeAndFlush(new DefaultHttpContent(part));
+    void send(JsonMessage message) {
+        HttpResponse head = newHead(HttpResponseStatus.OK, JSON);
+        HttpUtil.setContentLength(head, message.jsonBytes());
+        start(head);
+        context.write(message.between("", ""));
+        finish(Unpooled.EMPTY_BUFFER);
     }
 
+    /**
+     * Sends a message of a stream as one HTTP chunk, because some clients decode each chunk
+     * separately.
+     */
+    ChannelFuture sendPart(JsonMessage message) {
+        startStream(HttpResponseStatus.OK);
+        String prefix = "{\"result\":";
+        String suffix = "}\n";
+        if (version.equals(HttpVersion.HTTP_1_1)) { // the message bypasses the HTTP encoder
+            prefix =
+                    Long.toHexString(prefix.length() + message.jsonBytes() + suffix.length())
+                            + "\r\n"
+                            + prefix;
+            suffix += "\r\n";
+        }
+        return context.writeAndFlush(message.between(prefix, suffix));
+    }
+
+    /** Ends a stream. The status applies only if no message has been sent. */
     void sendLastPart(HttpResponseStatus status, ByteBuf part) {
         startStream(status);
         finish(part);

@@ -2,9 +2,11 @@ package io.flaredb.etcd.gateway;
 
 import com.google.common.base.CharMatcher;
 import io.flaredb.etcd.gateway.GatewayConnection.Exchange;
+import io.flaredb.etcd.service.EtcdAuthenticator;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.http.HttpReply;
+import io.flaredb.rpc.memory.FairMemoryPool;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.grpc.Attributes;
@@ -20,13 +22,12 @@ import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpMethod;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpRequest;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpResponseStatus;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpServerCodec;
-import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpServerExpectContinueHandler;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.QueryStringDecoder;
+import io.grpc.netty.shaded.io.netty.handler.stream.ChunkedWriteHandler;
 import io.grpc.netty.shaded.io.netty.handler.timeout.WriteTimeoutHandler;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 
 /** Serves etcd's gRPC services as JSON over HTTP/1, and its probes. Thread-safe. */
 public final class JsonGateway implements SecondaryPort.HttpProtocol {
@@ -44,10 +45,12 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     private final RpcMetrics metrics;
     private final ResponseMemoryBudget responseBudget;
     private final GatewayLimits limits;
-    private final AtomicLong totalBodyBytes = new AtomicLong();
+    private final EtcdAuthenticator authenticator;
+    private final FairMemoryPool bodies;
 
     public JsonGateway(
             List<? extends BindableService> services,
+            EtcdAuthenticator authenticator,
             KeySpaceClient keySpace,
             RpcMetrics metrics,
             ResponseMemoryBudget responseBudget,
@@ -57,6 +60,8 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
         this.metrics = metrics;
         this.responseBudget = responseBudget;
         this.limits = limits;
+        this.authenticator = authenticator;
+        this.bodies = new FairMemoryPool(limits.totalBodyBytes(), System::nanoTime);
     }
 
     private static Metadata.Key<String> key(String name) {
@@ -67,12 +72,17 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     public List<ChannelHandler> handlers(
             Attributes transport, List<ServerInterceptor> interceptors) {
         return List.of(
+                new ChunkedWriteHandler(),
                 new WriteTimeoutHandler(limits.transferTimeout().toNanos(), TimeUnit.NANOSECONDS),
                 new HttpServerCodec(),
-                new HttpServerExpectContinueHandler(),
                 new GatewayConnection(
                         limits,
-                        totalBodyBytes,
+                        (request, channel) ->
+                                new RequestBody(
+                                        limits.bodyBytes(),
+                                        bodies,
+                                        authenticator.identify(transport, metadataOf(request)),
+                                        channel),
                         exchange -> route(exchange, transport, interceptors)));
     }
 
@@ -119,18 +129,22 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
                 JsonResponses.utf8(reply.body()));
     }
 
+    private static Metadata metadataOf(HttpRequest request) {
+        Metadata headers = new Metadata();
+        METADATA.forEach((name, key) -> {
+            String value = request.headers().get(name);
+            if (value != null) {
+                headers.put(key, NOT_PRINTABLE.replaceFrom(value, '?'));
+            }
+        });
+        return headers;
+    }
+
     private <Q, R> void call(
             ServerMethodDefinition<Q, R> method,
             Exchange exchange,
             Attributes transport,
             List<ServerInterceptor> interceptors) {
-        Metadata headers = new Metadata();
-        METADATA.forEach((name, key) -> {
-            String value = exchange.request().headers().get(name);
-            if (value != null) {
-                headers.put(key, NOT_PRINTABLE.replaceFrom(value, '?'));
-            }
-        });
         ServerCallHandler<Q, R> handler = method.getServerCallHandler();
         for (ServerInterceptor interceptor : interceptors) {
             ServerCallHandler<Q, R> next = handler;
@@ -143,6 +157,6 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
                         exchange.responder(),
                         responseBudget,
                         metrics.start(method.getMethodDescriptor()))
-                .start(handler, headers);
+                .start(handler, metadataOf(exchange.request()));
     }
 }

@@ -1,43 +1,20 @@
 package io.flaredb.etcd.gateway;
 
 import com.google.gson.JsonObject;
-import com.google.protobuf.ByteString;
-import com.google.protobuf.Message;
-import com.google.protobuf.util.JsonFormat;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpResponseStatus;
-import java.io.IOException;
-import java.io.OutputStreamWriter;
-import java.io.UncheckedIOException;
-import java.io.Writer;
-import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
 /**
- * Encodes responses as grpc-gateway does. Builds of etcd 3.5 use two versions of that library, so
- * an error has the fields of both.
+ * Encodes errors as grpc-gateway does. Builds of etcd 3.5 use two versions of that library, so an
+ * error has the fields of both.
  */
 final class JsonResponses {
-    private static final JsonFormat.Printer PRINTER =
-            JsonFormat.printer().preservingProtoFieldNames().omittingInsignificantWhitespace();
 
     private JsonResponses() {}
-
-    static ByteBuf message(Message message, boolean inStream) {
-        ByteString.Output bytes = ByteString.newOutput(); // grows without copying
-        try (Writer out = new OutputStreamWriter(bytes, StandardCharsets.UTF_8)) {
-            out.write(inStream ? "{\"result\":" : "");
-            PRINTER.appendTo(message, out);
-            out.write(inStream ? "}\n" : "");
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        return Unpooled.wrappedBuffer(
-                bytes.toByteString().asReadOnlyByteBufferList().toArray(ByteBuffer[]::new));
-    }
 
     static ByteBuf error(Status status, boolean inStream) {
         String text = Objects.requireNonNullElse(status.getDescription(), status.getCode().name());

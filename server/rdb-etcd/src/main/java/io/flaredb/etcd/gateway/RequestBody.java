@@ -1,53 +1,78 @@
 package io.flaredb.etcd.gateway;
 
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.FairMemoryPool;
+import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBufUtil;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
 import java.io.ByteArrayOutputStream;
-import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Collects the body of a request within the limits of its gateway. Beyond a limit it discards the
- * rest, because a client reads the error only after it has sent its request. Not thread-safe.
+ * rest, because a client reads the error only after it has sent its request. Confined to the
+ * connection's event loop.
  */
 final class RequestBody {
     /** A body of this size always fits, so large ones cannot keep leases from being renewed. */
-    private static final int UNCOUNTED_BYTES = 4 << 10;
+    private static final int UNCOUNTED_BYTES = InboundMemoryLimiter.MAX_ANONYMOUS_REQUEST_BYTES;
 
-    private final GatewayLimits limits;
-    private final AtomicLong totalBytes;
+    private final int maxBytes;
+    private final FairMemoryPool.@Nullable Reservation memory;
     private ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-    private long countedBytes;
+    private long expectedBytes;
+    private @Nullable JsonRequestReader reader;
     private @Nullable Status rejection;
 
     /**
-     * @param totalBytes the size of all bodies of the gateway
+     * @param caller null if the request lacks the credentials that the port requires
      */
-    RequestBody(GatewayLimits limits, AtomicLong totalBytes) {
-        this.limits = limits;
-        this.totalBytes = totalBytes;
+    RequestBody(
+            int maxBytes,
+            FairMemoryPool pool,
+            @Nullable CallerIdentity caller,
+            Channel connection) {
+        this.maxBytes = maxBytes;
+        this.memory =
+                caller == null
+                        ? null
+                        : pool.newReservation(
+                                caller,
+                                connection,
+                                () -> reject(EtcdError.TOO_MANY_REQUESTS.status()));
+    }
+
+    /** Reserves the memory for a body of at least this size. */
+    void expect(long sizeBytes) {
+        if (rejection != null || sizeBytes <= expectedBytes) {
+            return;
+        }
+        expectedBytes = sizeBytes;
+        if (sizeBytes > maxBytes) {
+            reject(EtcdError.REQUEST_TOO_LARGE.status());
+        } else if (sizeBytes > UNCOUNTED_BYTES) {
+            if (memory == null) {
+                reject(InboundMemoryLimiter.ANONYMOUS_REQUEST_TOO_LARGE);
+            } else if (memory.tryResize(sizeBytes)) {
+                memory.onReceived(0);
+            } else {
+                reject(EtcdError.TOO_MANY_REQUESTS.status());
+            }
+        }
     }
 
     void append(ByteBuf part) {
-        if (rejection != null) {
-            return;
-        }
-        long sizeBytes = (long) bytes.size() + part.readableBytes();
-        if (sizeBytes > limits.bodyBytes()) {
-            reject(EtcdError.REQUEST_TOO_LARGE.status());
-            return;
-        }
-        if (sizeBytes > UNCOUNTED_BYTES) {
-            long total = totalBytes.addAndGet(sizeBytes - countedBytes);
-            countedBytes = sizeBytes;
-            if (total > limits.totalBodyBytes()) {
-                reject(EtcdError.TOO_MANY_REQUESTS.status());
-                return;
+        expect((long) bytes.size() + part.readableBytes());
+        if (rejection == null) {
+            bytes.writeBytes(ByteBufUtil.getBytes(part));
+            if (memory != null) {
+                memory.onReceived(part.readableBytes());
             }
         }
-        bytes.writeBytes(ByteBufUtil.getBytes(part));
     }
 
     private void reject(Status status) {
@@ -55,22 +80,29 @@ final class RequestBody {
         release();
     }
 
-    /** Returns the error if the body has exceeded a limit, and otherwise null. */
-    @Nullable Status rejection() {
-        return rejection;
-    }
-
-    /** Hands the content to a reader. It counts against the limit until {@link #release}. */
-    JsonRequestReader read() {
-        JsonRequestReader reader = new JsonRequestReader(bytes.toByteArray());
-        bytes = new ByteArrayOutputStream(0);
+    /**
+     * Returns the reader of the complete body, which counts against the limit until {@link
+     * #release}.
+     *
+     * @throws EtcdException if the body has exceeded a limit
+     */
+    JsonRequestReader reader() {
+        if (rejection != null) {
+            throw new EtcdException(rejection);
+        }
+        if (reader == null) {
+            reader = new JsonRequestReader(bytes.toByteArray());
+            bytes = new ByteArrayOutputStream(0);
+        }
         return reader;
     }
 
     /** Idempotent. */
     void release() {
-        totalBytes.addAndGet(-countedBytes);
-        countedBytes = 0;
+        if (memory != null) {
+            memory.close();
+        }
+        reader = null;
         bytes = new ByteArrayOutputStream(0);
     }
 }

@@ -5,8 +5,8 @@ import io.flaredb.etcd.proto.AuthGrpc;
 import io.flaredb.etcd.proto.ClusterGrpc;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessRule;
-import io.flaredb.rpc.auth.CallRejector;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Contexts;
 import io.grpc.Grpc;
@@ -61,12 +61,25 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
                     && AccessRule.of(method) != AccessRule.PUBLIC) {
                 access.audit().denied(caller, "Etcd" + method.getBareMethodName(), e.getStatus());
-                return CallRejector.reject(
-                        call, translate(e.getStatus(), caller, authorization != null));
+                call.close(translate(e.getStatus(), caller, authorization != null), new Metadata());
+                return new ServerCall.Listener<>() {};
             }
             caller = anonymous;
         }
         return Contexts.interceptCall(caller.attachTo(Context.current()), call, headers, next);
+    }
+
+    /**
+     * Returns the caller of a call that has not started yet, or null if it lacks valid credentials.
+     */
+    public @Nullable CallerIdentity identify(Attributes transport, Metadata headers) {
+        try {
+            CallerIdentity caller = access.identifyCall(transport, authorizationIn(headers));
+            var _ = access.privilegesOf(caller);
+            return caller;
+        } catch (StatusException e) {
+            return null; // the call reports the reason
+        }
     }
 
     /** The scheme is optional, because etcd's clients send only the token. */

@@ -203,8 +203,8 @@ class JsonGatewayTest {
                 .contains("request is too large");
         try (EtcdServer server = space.serve(new GatewayLimits(20_000, 15_000, LONG, LONG))) {
             HostAndPort address = server.address();
-            await().until(() -> { // the two bodies may arrive in either order
-                try (Socket _ = send(address, head(20_000) + padded)) {
+            await().until(() -> { // on a slow machine, the first body counts as stalled
+                try (Socket _ = awaitContinue(address, padded.length())) {
                     return post(address, "/v3/kv/range", padded).statusCode() == 429;
                 }
             });
@@ -213,7 +213,35 @@ class JsonGatewayTest {
     }
 
     @Test
-    void unreadResponseCountsAgainstTheBudgetWithItsSizeInJson() throws Exception {
+    void unfinishedBodyYieldsToASmallerOne() throws Exception {
+        String padded = "{\"key\":\"YQ==\"}" + " ".repeat(5_000);
+        try (EtcdServer server = space.serve(new GatewayLimits(20_000, 15_000, LONG, LONG));
+                Socket greedy = awaitContinue(server.address(), 14_001)) {
+            greedy.getOutputStream().write(new byte[14_000]);
+
+            assertThat(post(server.address(), "/v3/kv/range", padded).statusCode()).isEqualTo(200);
+        }
+    }
+
+    @Test
+    void closingTheConnectionCancelsItsCall() throws Exception {
+        post("/v3/lease/grant", "{\"ID\":21,\"TTL\":600}");
+        post("/v3/lease/grant", "{\"ID\":22,\"TTL\":600}");
+        post("/v3/lock/lock", "{\"name\":\"bA==\",\"lease\":21}");
+        String body = "{\"name\":\"bA==\",\"lease\":22}";
+
+        try (Socket _ =
+                send(
+                        space.address(),
+                        head(body.length()).replace("kv/range", "lock/lock") + body)) {
+            await().until(() -> space.kv().range(get("l/16").build()).getCount() == 1);
+        }
+
+        await().until(() -> space.kv().range(get("l/16").build()).getCount() == 0);
+    }
+
+    @Test
+    void unreadResponseCountsAgainstTheBudget() throws Exception {
         for (int i = 0; i < 9; i++) {
             space.kv().put(put("big/" + i, "x".repeat(1_000_000)).build());
         }
@@ -292,6 +320,14 @@ class JsonGatewayTest {
     private static Socket send(HostAndPort address, String text) throws IOException {
         Socket socket = new Socket(address.host(), address.port());
         socket.getOutputStream().write(text.getBytes(UTF_8));
+        return socket;
+    }
+
+    /** Sends the headers of a request, and waits until the server has read them. */
+    private static Socket awaitContinue(HostAndPort address, int contentLength) throws IOException {
+        Socket socket =
+                send(address, head(contentLength).strip() + "\r\nExpect: 100-continue\r\n\r\n");
+        assertThat(new String(socket.getInputStream().readNBytes(12), UTF_8)).endsWith("100");
         return socket;
     }
 

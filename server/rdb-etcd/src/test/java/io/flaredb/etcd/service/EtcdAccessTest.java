@@ -387,6 +387,19 @@ class EtcdAccessTest {
     }
 
     @Test
+    void gatewayBuffersNoLargeRequestWithoutCredentials() throws Exception {
+        String large = "{\"key\":\"YXBwL2o=\"}" + " ".repeat(5_000);
+        try (HttpClient client =
+                HttpClient.newBuilder().sslContext(TlsFiles.load(ca.ca()).sslContext()).build()) {
+            assertThat(post(client, "auth/authenticate", large, "").body())
+                    .contains("4096 bytes, the maximum without credentials");
+            assertThat(post(client, "kv/put", large, "wrong").statusCode()).isEqualTo(401);
+            String token = admin.auth().createToken("alice").token();
+            assertThat(post(client, "kv/put", large, token).statusCode()).isEqualTo(200);
+        }
+    }
+
+    @Test
     void gatewayIdentifiesCallersByCertificateOrToken() throws Exception {
         String token = admin.auth().createToken("alice").token();
         String own = "{\"key\":\"YXBwL2o=\"}";

@@ -1,0 +1,271 @@
+package io.flaredb.rpc.memory;
+
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor.MethodType;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
+
+/**
+ * Charges one gRPC call and its request messages to their pools.
+ *
+ * <ul>
+ *   <li>A message counts in full from its length prefix, so a rejected message is never buffered.
+ *   <li>A single request and its decoded objects count until the call closes. A message of a stream
+ *       counts until it is delivered; the stream's handler accounts for it after that.
+ *   <li>A unary call cannot be evicted while the server executes it.
+ * </ul>
+ *
+ * <p>Confined to the connection's event loop, except for {@link #onFinished}.
+ */
+final class CallMemory {
+    /** A message of up to this size counts only if it has to wait, which avoids the pool's lock. */
+    static final int SMALL_BYTES = 4 << 10;
+
+    /** Messages up to this size may exceed the limit, so larger ones cannot starve them. */
+    private static final int LARGE_BYTES = 512 << 10;
+
+    private static final int PREFIX_BYTES = 5;
+
+    /** The heap size of a buffered frame, without its content. */
+    private static final int FRAGMENT_BYTES = 128;
+
+    /** Tells a gRPC client that it may retry the call, and after what delay (gRFC A6). */
+    static final Metadata.Key<String> RETRY_PUSHBACK_MILLIS =
+            Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
+
+    static final String RETRY_DELAY_MILLIS = "20";
+
+    record Limits(
+            FairMemoryPool calls,
+            FairMemoryPool messages,
+            int maxMessageBytes,
+            boolean isAnonymous) {
+        Status tooManyCalls() {
+            return overloaded(calls, "open calls");
+        }
+
+        private Status overloaded(FairMemoryPool pool, String content) {
+            return Status.RESOURCE_EXHAUSTED.withDescription(
+                    "server is overloaded: %s exceed the limit of %d bytes"
+                            .formatted(
+                                    isAnonymous ? "calls without credentials" : content,
+                                    pool.maxBytes()));
+        }
+    }
+
+    /** Fails the call, and frees its buffers. */
+    @FunctionalInterface
+    interface Terminator {
+        void fail(Status status, boolean mayRetry);
+    }
+
+    private final MethodType type;
+    private final Limits limits;
+    private final Terminator terminator;
+    private final Reservation call;
+    private final Reservation messages;
+
+    /** Whether any reservation is in use. Most calls need none. */
+    private volatile boolean isCounted;
+
+    private volatile boolean isFinished;
+
+    /** Whether the single request of the call has been passed to its handler. */
+    private boolean isExecuted;
+
+    private long callBytes;
+    private int prefixPosition;
+    private long messageBytes;
+    private long missingBytes;
+    private long heldBytes;
+    private long fragmentBytes;
+    private long reservedBytes;
+
+    CallMemory(
+            CallerIdentity caller,
+            Channel channel,
+            MethodType type,
+            Limits limits,
+            Terminator terminator) {
+        this.type = type;
+        this.limits = limits;
+        this.terminator = terminator;
+        this.call =
+                limits.calls().newReservation(caller, channel, () -> fail(limits.tooManyCalls()));
+        this.messages =
+                limits.messages().newReservation(caller, channel, () -> fail(tooManyMessages()));
+    }
+
+    static Metadata retryPushback() {
+        Metadata trailers = new Metadata();
+        trailers.put(RETRY_PUSHBACK_MILLIS, RETRY_DELAY_MILLIS);
+        return trailers;
+    }
+
+    int maxMessageBytes() {
+        return limits.maxMessageBytes();
+    }
+
+    boolean tryReserveCall(long bytes) {
+        isCounted = true;
+        callBytes = bytes;
+        return call.tryResize(bytes);
+    }
+
+    /** Counts a frame before gRPC receives it. Returns false if that has failed the call. */
+    boolean beforeFrame(ByteBuf data, boolean isLast) {
+        if (!readPrefixes(data)) {
+            terminator.fail(
+                    limits.isAnonymous()
+                            ? InboundMemoryLimiter.ANONYMOUS_REQUEST_TOO_LARGE
+                            : Status.RESOURCE_EXHAUSTED.withDescription(
+                                    "gRPC message exceeds maximum size %d: %d"
+                                            .formatted(maxMessageBytes(), messageBytes)),
+                    false);
+            return false;
+        }
+        if (heldBytes > SMALL_BYTES && !tryReserveMessages()) {
+            fail(tooManyMessages());
+            return false;
+        }
+        return !isLast || !type.clientSendsOneMessage() || isFinished || tryExecute();
+    }
+
+    private boolean tryExecute() {
+        if (heldBytes
+                <= SMALL_BYTES) { // counts with the call, so that large requests evict no watches
+            if (callBytes > 0 && !tryReserveCall(callBytes + heldBytes)) {
+                fail(limits.tooManyCalls());
+                return false;
+            }
+            heldBytes = 0;
+            fragmentBytes = 0;
+        }
+        // This fails only after an eviction, which is about to fail the call.
+        isExecuted =
+                tryReserveMessages()
+                        && (!isCounted
+                                || type != MethodType.UNARY
+                                || (call.tryPin() && messages.tryPin()));
+        return isExecuted;
+    }
+
+    /** Counts what gRPC has retained of a frame. */
+    void afterFrame(int frameBytes) {
+        if (heldBytes == 0 || isExecuted) {
+            return;
+        }
+        fragmentBytes += FRAGMENT_BYTES;
+        if (!tryReserveMessages()) {
+            fail(tooManyMessages());
+        } else {
+            messages.onReceived(frameBytes);
+        }
+    }
+
+    /** Returns false at a message that is too large. */
+    private boolean readPrefixes(ByteBuf data) {
+        int index = data.readerIndex();
+        while (index < data.writerIndex()) {
+            if (missingBytes > 0) {
+                int skipped = (int) Math.min(missingBytes, data.writerIndex() - index);
+                missingBytes -= skipped;
+                index += skipped;
+                continue;
+            }
+            int next = data.getUnsignedByte(index++);
+            messageBytes = prefixPosition == 0 ? 0 : (messageBytes << 8) | next; // skips the flags
+            if (++prefixPosition == PREFIX_BYTES) {
+                if (messageBytes > maxMessageBytes()) {
+                    return false;
+                }
+                prefixPosition = 0;
+                missingBytes = messageBytes;
+                heldBytes += PREFIX_BYTES + messageBytes;
+            }
+        }
+        return true;
+    }
+
+    /** Called when gRPC passes a message to the handler. */
+    void onDelivered(long wireBytes) {
+        if (type.clientSendsOneMessage()) {
+            return;
+        }
+        heldBytes -= PREFIX_BYTES + wireBytes;
+        fragmentBytes = 0;
+        // A frame with many small messages takes the pool's lock only once.
+        if (reservedBytes > 0 && (heldBytes == 0 || reservedBytes - heldBytes > SMALL_BYTES)) {
+            var _ = tryReserveMessages();
+        }
+    }
+
+    void addDecoded(long decodedBytes) {
+        if (type.clientSendsOneMessage()) {
+            heldBytes += decodedBytes;
+            if ((isExecuted && type == MethodType.UNARY && !messages.tryPin())
+                    || !tryReserveMessages()) {
+                throw tooManyMessages().asRuntimeException(retryPushback());
+            }
+        }
+    }
+
+    private boolean tryReserveMessages() {
+        // With a sum, any frame could fail a message that has been admitted.
+        long bytes = Math.max(heldBytes, fragmentBytes);
+        if (bytes == reservedBytes) {
+            return true;
+        }
+        isCounted = true;
+        reservedBytes = bytes;
+        return messages.tryResize(bytes, messageLimit());
+    }
+
+    /** A stream is rejected last, because that fails every request in flight on it. */
+    private long messageLimit() {
+        long maxBytes = limits.messages().maxBytes();
+        boolean isSingle = type.clientSendsOneMessage();
+        if (limits.isAnonymous() || (isSingle ? heldBytes : messageBytes) > LARGE_BYTES) {
+            return maxBytes;
+        }
+        return isSingle && heldBytes > SMALL_BYTES ? maxBytes + maxBytes / 2 : 2 * maxBytes;
+    }
+
+    private Status tooManyMessages() {
+        return limits.overloaded(limits.messages(), "buffered requests");
+    }
+
+    private void fail(Status status) {
+        // RESOURCE_EXHAUSTED would claim that the request had no effect.
+        if (isExecuted && type == MethodType.UNARY) {
+            terminator.fail(Status.CANCELLED.withDescription(status.getDescription()), false);
+        } else { // earlier requests of a stream may have been applied
+            terminator.fail(status, type.clientSendsOneMessage());
+        }
+    }
+
+    /** Called by any thread when only the client can still delay the end of the call. */
+    void onFinished() {
+        isFinished = true;
+        if (isCounted) {
+            call.unpin();
+            messages.unpin();
+        }
+    }
+
+    void releaseMessages() {
+        if (isCounted) {
+            messages.close();
+        }
+    }
+
+    void release() {
+        if (isCounted) {
+            call.close();
+            messages.close();
+        }
+    }
+}

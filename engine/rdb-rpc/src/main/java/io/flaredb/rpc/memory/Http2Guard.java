@@ -1,0 +1,340 @@
+package io.flaredb.rpc.memory;
+
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
+import io.grpc.MethodDescriptor.MethodType;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBufUtil;
+import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.DefaultHttp2Headers;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2CodecUtil;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Connection;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2ConnectionAdapter;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2ConnectionHandler;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Error;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Exception;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2FrameListener;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2FrameListenerDecorator;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Headers;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Settings;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Stream;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Accounts for every HTTP/2 stream of a connection, including those that reach no gRPC handler.
+ *
+ * <p>An admitted call is charged by its {@link CallMemory}. Any other stream is charged to the
+ * connection until its rejection has been written to the socket. If there is no memory for that,
+ * the connection is closed. Confined to the connection's event loop.
+ */
+final class Http2Guard {
+    /** The heap size of a call in Netty and gRPC, without its headers. */
+    private static final int CALL_BYTES = 1536;
+
+    /** As in SETTINGS_MAX_HEADER_LIST_SIZE. */
+    private static final int HEADER_BYTES = 32;
+
+    /** A connection can always have a few calls, such as Raft streams and lease renewals. */
+    private static final int UNCOUNTED_CALLS = 4;
+
+    private final ChannelHandlerContext context;
+    private final Http2ConnectionHandler http2;
+    private final Http2FrameListener grpc;
+    private final Http2Connection.PropertyKey key;
+    private final @Nullable AnonymousTrafficLimiter traffic;
+    private final FairMemoryPool anonymousPool;
+    private final FairMemoryPool rejectedPool;
+
+    /** Closed streams that queued writes may still refer to. */
+    private List<TrackedStream> draining = new ArrayList<>();
+
+    private CallerIdentity lastCaller = CallerIdentity.ANONYMOUS;
+    private @Nullable TrackedStream starting;
+    private int admittedCalls;
+
+    Http2Guard(
+            ChannelHandlerContext context,
+            FairMemoryPool anonymousPool,
+            FairMemoryPool rejectedPool) {
+        this.context = context;
+        this.anonymousPool = anonymousPool;
+        this.rejectedPool = rejectedPool;
+        http2 = (Http2ConnectionHandler) context.handler();
+        traffic = context.pipeline().get(AnonymousTrafficLimiter.class);
+        key = http2.connection().newKey();
+        grpc = http2.decoder().frameListener();
+        http2.decoder().frameListener(new FrameObserver());
+        http2.connection().addListener(new StreamLifecycle());
+    }
+
+    /** Charges the call that gRPC is starting. Returns null if there is no memory for it. */
+    @Nullable CallMemory tryAdmit(
+            CallerIdentity caller, MethodType type, CallMemory.Limits limits) {
+        TrackedStream tracked = Objects.requireNonNull(starting);
+        lastCaller = caller;
+        CallMemory memory = new CallMemory(caller, context.channel(), type, limits, tracked);
+        if ((limits.isAnonymous() || admittedCalls >= UNCOUNTED_CALLS)
+                && !memory.tryReserveCall(tracked.bytes)) {
+            return null;
+        }
+        admittedCalls++;
+        tracked.memory = memory;
+        return memory;
+    }
+
+    private void abort() {
+        AnonymousTrafficLimiter.abort(context.channel());
+    }
+
+    private void chargeTraffic(int bytes) {
+        if (traffic != null && !traffic.tryCharge(bytes)) {
+            abort();
+        }
+    }
+
+    /** Stops the decoding of the input that has already been read from an aborted connection. */
+    private void checkOpen() throws Http2Exception {
+        if (!context.channel().isActive()) {
+            throw Http2Exception.connectionError(
+                    Http2Error.ENHANCE_YOUR_CALM, "the connection is closed");
+        }
+    }
+
+    private void releaseWhenDrained(TrackedStream tracked) {
+        draining.add(tracked);
+        if (draining.size() == 1) {
+            context.executor()
+                    .execute(() -> {
+                        List<TrackedStream> closed = draining;
+                        draining = new ArrayList<>();
+                        context.writeAndFlush(Unpooled.EMPTY_BUFFER)
+                                .addListener(_ -> closed.forEach(TrackedStream::release));
+                    });
+        }
+    }
+
+    private @Nullable TrackedStream find(int streamId) {
+        Http2Stream stream = http2.connection().stream(streamId);
+        return stream == null ? null : stream.getProperty(key);
+    }
+
+    private void reset(Http2Stream stream, Http2Error error) {
+        if (stream.state() != Http2Stream.State.CLOSED) {
+            http2.resetStream(context, stream.id(), error.code(), context.newPromise());
+        }
+    }
+
+    private final class TrackedStream implements CallMemory.Terminator {
+        final Http2Stream stream;
+        final int bytes;
+        @Nullable CallMemory memory;
+        @Nullable Reservation rejection;
+        boolean isCancelled;
+
+        TrackedStream(Http2Stream stream, Http2Headers headers) {
+            this.stream = stream;
+            int total = CALL_BYTES;
+            for (var header : headers) {
+                total += HEADER_BYTES + header.getKey().length() + header.getValue().length();
+            }
+            bytes = total;
+        }
+
+        void chargeRejection() {
+            FairMemoryPool pool =
+                    traffic != null && traffic.isAnonymous() ? anonymousPool : rejectedPool;
+            rejection = pool.newReservation(lastCaller, context.channel(), Http2Guard.this::abort);
+            if (!rejection.tryResize(bytes)) {
+                abort();
+            }
+        }
+
+        /**
+         * Bypasses gRPC, where a status would wait behind unsent responses and race with the
+         * handler.
+         */
+        @Override
+        public void fail(Status status, boolean mayRetry) {
+            if (memory == null) {
+                return;
+            }
+            release();
+            chargeRejection();
+            boolean canRespond =
+                    stream.state().localSideOpen()
+                            && !stream.isResetSent()
+                            && !http2.encoder().flowController().hasFlowControlled(stream);
+            try {
+                grpc.onRstStreamRead(context, stream.id(), Http2Error.CANCEL.code());
+            } catch (Http2Exception e) {
+                abort();
+            }
+            if (canRespond) {
+                http2.encoder()
+                        .writeHeaders(
+                                context,
+                                stream.id(),
+                                trailers(status, mayRetry),
+                                0,
+                                true,
+                                context.newPromise());
+            }
+            reset(stream, canRespond ? Http2Error.NO_ERROR : Http2Error.CANCEL);
+            http2.flush(context);
+        }
+
+        private Http2Headers trailers(Status status, boolean mayRetry) {
+            Http2Headers trailers = new DefaultHttp2Headers();
+            if (!stream.isHeadersSent()) {
+                trailers.status("200").set("content-type", "application/grpc");
+            }
+            if (mayRetry) {
+                trailers.set(
+                        CallMemory.RETRY_PUSHBACK_MILLIS.name(), CallMemory.RETRY_DELAY_MILLIS);
+            }
+            return trailers.setInt("grpc-status", status.getCode().value())
+                    .set("grpc-message", status.getDescription());
+        }
+
+        void release() {
+            if (memory != null) {
+                memory.release();
+                memory = null;
+                admittedCalls--;
+            }
+            if (rejection != null) {
+                rejection.close();
+            }
+        }
+    }
+
+    private final class StreamLifecycle extends Http2ConnectionAdapter {
+        @Override
+        public void onStreamAdded(Http2Stream stream) {
+            chargeTraffic(2 * CALL_BYTES);
+        }
+
+        /**
+         * Resets a stream whose response is complete before its request (RFC 9113, section 8.1).
+         * gRPC would keep it without sending window updates, so the client would also keep its
+         * unsent data.
+         */
+        @Override
+        public void onStreamHalfClosed(Http2Stream stream) {
+            if (stream.state() == Http2Stream.State.HALF_CLOSED_LOCAL) {
+                context.executor()
+                        .execute(() -> {
+                            reset(stream, Http2Error.NO_ERROR);
+                            http2.flush(context);
+                        });
+            }
+        }
+
+        @Override
+        public void onStreamClosed(Http2Stream stream) {
+            TrackedStream tracked = stream.getProperty(key);
+            if (tracked == null) {
+                return;
+            }
+            if (!context.channel().isActive() || (tracked.memory != null && !tracked.isCancelled)) {
+                tracked.release();
+                return;
+            }
+            if (tracked.memory != null) {
+                tracked.memory.releaseMessages();
+                tracked.memory.onFinished();
+            }
+            releaseWhenDrained(tracked);
+        }
+    }
+
+    private final class FrameObserver extends Http2FrameListenerDecorator {
+        FrameObserver() {
+            super(grpc);
+        }
+
+        @Override
+        public void onHeadersRead(
+                ChannelHandlerContext ctx,
+                int streamId,
+                Http2Headers headers,
+                int dependency,
+                short weight,
+                boolean exclusive,
+                int padding,
+                boolean isLast)
+                throws Http2Exception {
+            checkOpen();
+            Http2Stream stream = http2.connection().stream(streamId);
+            if (stream.getProperty(key)
+                    != null) { // gRPC would start a second call, and leak the first
+                throw Http2Exception.streamError(
+                        streamId, Http2Error.PROTOCOL_ERROR, "a request cannot have trailers");
+            }
+            TrackedStream tracked = new TrackedStream(stream, headers);
+            stream.setProperty(key, tracked);
+            starting = tracked;
+            try {
+                super.onHeadersRead(
+                        ctx, streamId, headers, dependency, weight, exclusive, padding, isLast);
+            } finally {
+                starting = null;
+                if (tracked.memory == null && stream.state() != Http2Stream.State.CLOSED) {
+                    tracked.chargeRejection();
+                }
+            }
+        }
+
+        @Override
+        public int onDataRead(
+                ChannelHandlerContext ctx, int streamId, ByteBuf data, int padding, boolean isLast)
+                throws Http2Exception {
+            chargeTraffic(0);
+            checkOpen();
+            TrackedStream tracked = find(streamId);
+            CallMemory memory = tracked == null ? null : tracked.memory;
+            int size = data.readableBytes();
+            if (memory == null || (size == 0 && !isLast) || !memory.beforeFrame(data, isLast)) {
+                return size + padding;
+            }
+            // A short frame would retain the whole buffer into which it was read.
+            ByteBuf frame =
+                    size < Http2CodecUtil.DEFAULT_MAX_FRAME_SIZE / 2
+                            ? Unpooled.wrappedBuffer(ByteBufUtil.getBytes(data))
+                            : data;
+            int processed = super.onDataRead(ctx, streamId, frame, padding, isLast);
+            memory.afterFrame(size);
+            return processed;
+        }
+
+        @Override
+        public void onRstStreamRead(ChannelHandlerContext ctx, int streamId, long errorCode)
+                throws Http2Exception {
+            TrackedStream tracked = find(streamId);
+            if (tracked != null) {
+                tracked.isCancelled = true;
+            }
+            super.onRstStreamRead(ctx, streamId, errorCode);
+        }
+
+        @Override
+        public void onSettingsRead(ChannelHandlerContext ctx, Http2Settings settings)
+                throws Http2Exception {
+            chargeTraffic(0);
+            checkOpen();
+            super.onSettingsRead(ctx, settings);
+        }
+
+        @Override
+        public void onPingAckRead(ChannelHandlerContext ctx, long data) throws Http2Exception {
+            chargeTraffic(0);
+            checkOpen();
+            super.onPingAckRead(ctx, data);
+        }
+    }
+}
