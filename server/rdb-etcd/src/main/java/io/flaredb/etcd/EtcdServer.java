@@ -90,7 +90,6 @@ public final class EtcdServer implements AutoCloseable {
                                 authenticator,
                                 keySpace,
                                 new RpcMetrics(environment.meterRegistry()),
-                                store.responseBudget(),
                                 gatewayLimits),
                         STOP_GRACE);
         try {

@@ -2,7 +2,6 @@ package io.flaredb.etcd.gateway;
 
 import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdException;
-import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Metadata;
@@ -37,7 +36,6 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private final Attributes transport;
     private final RequestBody body;
     private final HttpResponder responder;
-    private final ResponseMemoryBudget budget;
     private final Consumer<Status> onEnded;
     private final boolean streamsResponses;
     private final Context.CancellableContext context = Context.ROOT.withCancellation();
@@ -52,7 +50,6 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private @Nullable Status result; // not null once the call is closed
 
     /**
-     * @param budget counts a unary response until it has been sent
      * @param onEnded receives the status after the response has been sent or dropped
      */
     GatewayCall(
@@ -60,13 +57,11 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
             Attributes transport,
             RequestBody body,
             HttpResponder responder,
-            ResponseMemoryBudget budget,
             Consumer<Status> onEnded) {
         this.method = method;
         this.transport = transport;
         this.body = body;
         this.responder = responder;
-        this.budget = budget;
         this.onEnded = onEnded;
         this.streamsResponses = !method.getType().serverSendsOneMessage();
     }
@@ -128,9 +123,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
         unsentBytes.addAndGet(sizeBytes);
         onLoop(() -> {
             if (!streamsResponses) {
-                unaryResponse = json;
-                budget.reserve(sizeBytes);
-                responder.ended().addListener(_ -> budget.release(sizeBytes));
+                unaryResponse = json; // the service counts it until the call ends, as for gRPC
             } else if (result == null) {
                 responder.sendPart(json).addListener(_ -> onSent(sizeBytes));
             }

@@ -85,6 +85,14 @@ final class GatewayRoutes {
         });
     }
 
+    static List<String> pathsOf(String method) {
+        return METHOD_NAMES.keySet().stream()
+                .filter(path -> method.equals(METHOD_NAMES.get(path)))
+                .sorted()
+                .map(PREFIXES.getFirst()::concat)
+                .toList();
+    }
+
     static boolean isApiPath(String path) {
         return PREFIXES.stream().anyMatch(path::startsWith);
     }

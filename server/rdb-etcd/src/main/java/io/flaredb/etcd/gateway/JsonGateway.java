@@ -8,10 +8,10 @@ import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.memory.FairMemoryPool;
 import io.flaredb.rpc.monitor.RpcMetrics;
-import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
 import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
 import io.grpc.ServerMethodDefinition;
@@ -43,7 +43,6 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     private final GatewayRoutes routes;
     private final EtcdProbes probes;
     private final RpcMetrics metrics;
-    private final ResponseMemoryBudget responseBudget;
     private final GatewayLimits limits;
     private final EtcdAuthenticator authenticator;
     private final FairMemoryPool bodies;
@@ -53,15 +52,18 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
             EtcdAuthenticator authenticator,
             KeySpaceClient keySpace,
             RpcMetrics metrics,
-            ResponseMemoryBudget responseBudget,
             GatewayLimits limits) {
         this.routes = new GatewayRoutes(services);
         this.probes = new EtcdProbes(keySpace);
         this.metrics = metrics;
-        this.responseBudget = responseBudget;
         this.limits = limits;
         this.authenticator = authenticator;
         this.bodies = new FairMemoryPool(limits.totalBodyBytes(), System::nanoTime);
+    }
+
+    /** Returns the paths at which a method is served. Visible for tests. */
+    public static List<String> pathsOf(MethodDescriptor<?, ?> method) {
+        return GatewayRoutes.pathsOf(method.getFullMethodName());
     }
 
     private static Metadata.Key<String> key(String name) {
@@ -155,7 +157,6 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
                         transport,
                         exchange.body(),
                         exchange.responder(),
-                        responseBudget,
                         metrics.start(method.getMethodDescriptor()))
                 .start(handler, metadataOf(exchange.request()));
     }

@@ -246,7 +246,7 @@ class JsonGatewayTest {
             space.kv().put(put("big/" + i, "x".repeat(1_000_000)).build());
         }
         ResponseMemoryBudget budget = space.cluster().store().responseBudget();
-        long reservedBytes = HeapBudget.UNSENT_RESPONSES.bytes() - 11_000_000;
+        long reservedBytes = HeapBudget.UNSENT_RESPONSES.bytes() - 8_000_000;
         String body = "{\"key\":\"YmlnLw==\",\"range_end\":\"YmlnMA==\"}";
         budget.reserve(reservedBytes);
         try {
