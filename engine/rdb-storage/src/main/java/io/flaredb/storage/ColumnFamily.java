@@ -39,7 +39,12 @@ public enum ColumnFamily {
      * The entries of extensions, which are opaque to the storage engine. Each key starts with the
      * prefix of a {@link io.flaredb.bytes.internal.Namespace}.
      */
-    EXTENSIONS("extensions", Scope.USER_KEY);
+    EXTENSIONS("extensions", Scope.USER_KEY),
+    /**
+     * The CAS entries with large values, for which {@link #CAS} has only stubs. RocksDB reads a
+     * value together with its key, so comparing a version would otherwise read up to 4 MiB.
+     */
+    LARGE_CAS("large_cas", Scope.USER_KEY);
 
     /** How the keys of a column family are assigned to regions. */
     public enum Scope {

@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  * confined to the apply thread, which must close it.
  */
 public final class ApplyBatch implements AutoCloseable {
-    private static final long MAX_EXTENSION_BYTES = 8L << 20;
+    private static final long MAX_CHANGE_BYTES = 8L << 20;
 
     private final StorageBatch storage;
     private final SessionStore sessions;
@@ -87,6 +87,7 @@ public final class ApplyBatch implements AutoCloseable {
      */
     public ApplyBatch beginEntry(long index) {
         storage.advanceTo(index);
+        executor.beginEntry();
         this.index = index + storage.variable(RegionVariable.HISTORY_OFFSET);
         this.position = index * RaftCommand.Batch.MAX_PARTS;
         return this;
@@ -168,9 +169,16 @@ public final class ApplyBatch implements AutoCloseable {
         return Long.compareUnsigned(timestamp, last) > 0;
     }
 
-    /** Returns whether the batch should end. A small command of an extension can change much. */
+    /**
+     * Returns whether the batch should end. A range delete or a command of an extension is small,
+     * but can change much.
+     */
     boolean isFull() {
-        return storage.extensions().sizeBytes() >= MAX_EXTENSION_BYTES;
+        return storage.extensions().sizeBytes() + executor.listedBytes() >= MAX_CHANGE_BYTES;
+    }
+
+    void limitConflictValues(ConflictValueBudget budget) {
+        storage.limitConflictValues(budget::tryReserve);
     }
 
     RestorePhase restorePhase() {

@@ -23,6 +23,9 @@ public sealed interface ApplyResult {
      */
     record WrongRange() implements ApplyResult {}
 
-    /** A transaction has blocked the command. It had no effect and left no deduplication record. */
+    /**
+     * The command was deferred, usually by a lock. It had no effect and left no deduplication
+     * record.
+     */
     record Blocked() implements ApplyResult {}
 }

@@ -37,11 +37,22 @@ final class CommandExecutor {
     private static final CommandResult WRITTEN = new CommandResult.Written();
     private static final int MAX_INTEGER_BYTES = Long.toString(Long.MIN_VALUE).length();
 
+    /** The approximate heap size of an event, in addition to its key. */
+    private static final int EVENT_OVERHEAD_BYTES = 128;
+
+    /**
+     * Once the range deletes of a log entry have listed this much, its further ones are deferred.
+     * All replicas must use the same limit.
+     */
+    private static final int MAX_ENTRY_LISTED_BYTES = 1 << 20;
+
     private final StorageBatch batch;
     private final LeaseExecutor leases;
     private final ExtensionExecutors extensions;
     private final TransactionTable transactions;
     private final @Nullable List<KvChange> changes;
+    private long listedBytes;
+    private long listedBytesBeforeEntry;
 
     /**
      * @param changes receives the changes in order; null if they are not needed
@@ -58,11 +69,21 @@ final class CommandExecutor {
         this.changes = changes;
     }
 
+    void beginEntry() {
+        listedBytesBeforeEntry = listedBytes;
+    }
+
+    /** Returns the approximate size of the keys that range deletes have listed for watchers. */
+    long listedBytes() {
+        return listedBytes;
+    }
+
     /**
      * Executes one command of the log entry at {@code index}.
      *
      * @throws IllegalArgumentException if the command is invalid; it then has no effect
-     * @throws BlockedException if a transaction has locked one of its keys
+     * @throws BlockedException if a transaction has locked one of its keys, or the entry has done
+     *     too much work
      */
     CommandResult execute(long index, Command command) {
         if (!RestorePhase.of(batch).isServing() && !RestorePhase.alwaysAllows(command)) {
@@ -238,6 +259,9 @@ final class CommandExecutor {
      * Otherwise a delayed duplicate could succeed after the client has received the failure.
      */
     private CommandResult increment(long index, Bytes key, long delta, ExpiryChange expiry) {
+        if (batch.getHeader(key).isLarge()) {
+            return new CommandResult.NotAnInteger();
+        }
         CasValue current = batch.getVersioned(key);
         OptionalLong parsed = current == null ? OptionalLong.of(0) : parseInteger(current.value());
         if (parsed.isEmpty()) {
@@ -325,11 +349,18 @@ final class CommandExecutor {
         if (changes == null) {
             return;
         }
+        if (listedBytes - listedBytesBeforeEntry >= MAX_ENTRY_LISTED_BYTES) {
+            throw new BlockedException();
+        }
         SortedMap<Bytes, Long> versions = batch.listVersions(range);
         if (versions == null) {
+            listedBytes += MAX_ENTRY_LISTED_BYTES;
             changes.add(new KvChange.DeleteRange(index, range));
         } else {
-            versions.forEach((key, version) -> emitDelete(index, key, version));
+            versions.forEach((key, version) -> {
+                listedBytes += key.size() + EVENT_OVERHEAD_BYTES;
+                emitDelete(index, key, version);
+            });
         }
     }
 

@@ -5,7 +5,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 
 /**
- * Limits the total size of the values that CAS conflicts return in one call of {@link
+ * Limits the total size of the values that CAS conflicts read and return in one call of {@link
  * KvStateMachine#apply}.
  *
  * <p>All results stay in memory until the last entry is applied, and a request of a few bytes can
@@ -27,26 +27,22 @@ final class ConflictValueBudget {
 
     private long usedBytes;
 
-    /** Returns the outcome, without its conflict value if that value exceeds the budget. */
+    /** Returns the outcome, without the details of an extension if they exceed the budget. */
     DedupResult limit(DedupResult outcome) {
-        if (outcome
-                instanceof DedupResult.Applied(CommandResult.Opaque(var retained, var details))) {
-            usedBytes += details.size();
-            return usedBytes > MAX_BYTES
-                    ? new DedupResult.Applied(new CommandResult.Opaque(retained, Bytes.EMPTY))
-                    : outcome;
+        return outcome
+                                instanceof
+                                DedupResult.Applied(CommandResult.Opaque(var retained, var details))
+                        && !tryReserve(details.size())
+                ? new DedupResult.Applied(new CommandResult.Opaque(retained, Bytes.EMPTY))
+                : outcome;
+    }
+
+    /** Returns whether a conflict may return a value of this size, and counts it if so. */
+    boolean tryReserve(int sizeBytes) {
+        if (usedBytes + sizeBytes > MAX_BYTES) {
+            return false;
         }
-        if (!(outcome instanceof DedupResult.Applied(CommandResult.Conflict conflict))) {
-            return outcome;
-        }
-        Bytes value = conflict.currentValue();
-        if (value == null) {
-            return outcome;
-        }
-        if (usedBytes + value.size() > MAX_BYTES) {
-            return new DedupResult.Applied(conflict.withoutValue());
-        }
-        usedBytes += value.size();
-        return outcome;
+        usedBytes += sizeBytes;
+        return true;
     }
 }

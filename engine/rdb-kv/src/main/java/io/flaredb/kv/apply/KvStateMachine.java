@@ -241,6 +241,7 @@ public final class KvStateMachine {
             List<ApplyResult> results) {
         RegionBounds bounds = bounds();
         try (ApplyBatch batch = newBatch()) {
+            batch.limitConflictValues(budget);
             // Readers must see that a restore has closed the region before they can see its data.
             RestorePhase phase = batch.restorePhase();
             while (entries.hasNext() && batch.restorePhase() == phase && !batch.isFull()) {

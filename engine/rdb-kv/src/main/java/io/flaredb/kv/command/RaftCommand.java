@@ -259,7 +259,7 @@ public sealed interface RaftCommand {
      */
     record RenewVersions(List<Bytes> keys) implements RaftCommand {
         /** The maximum number of keys in one entry. Their values are held in memory together. */
-        public static final int MAX_KEYS = 32;
+        public static final int MAX_KEYS = 4;
 
         public RenewVersions {
             keys = List.copyOf(keys);

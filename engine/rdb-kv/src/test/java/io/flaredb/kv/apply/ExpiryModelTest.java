@@ -149,7 +149,11 @@ final class ExpiryModelTest extends StateMachineFixture {
                                                     new RaftCommand.ExpireAttached.Attachment(
                                                             key, anyOf(LEASES)))
                                             .toList());
-                    case 4 -> new RaftCommand.RenewVersions(someKeys());
+                    case 4 ->
+                            new RaftCommand.RenewVersions(
+                                    someKeys().stream()
+                                            .limit(RaftCommand.RenewVersions.MAX_KEYS)
+                                            .toList());
                     default -> new RaftCommand.Write(randomCommand());
                 };
         RaftCommand logged = command;

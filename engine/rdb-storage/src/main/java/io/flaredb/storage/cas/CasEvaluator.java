@@ -22,6 +22,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -67,6 +68,10 @@ public final class CasEvaluator {
     /** Overrides {@link #deletedRanges}. A null value marks a deleted key. */
     private Map<Bytes, @Nullable CasValue> written = new HashMap<>();
 
+    /** The keys whose large records the batch has overwritten or deleted. */
+    private final Set<Bytes> replacedLarge = new HashSet<>();
+
+    private IntPredicate conflictValueBudget = _ -> true;
     private final List<ExpiryUpdate> expiryUpdates = new ArrayList<>();
     private RegionVariables variables;
     private long versionFloor;
@@ -84,6 +89,11 @@ public final class CasEvaluator {
         this.highestVersion = state.highestVersion();
         this.versionBase = state.versionBase();
         this.variables = state.variables();
+    }
+
+    /** Makes a conflict omit the current value unless {@code budget} accepts its size. */
+    public void limitConflictValues(IntPredicate budget) {
+        conflictValueBudget = budget;
     }
 
     /** Writes the key unconditionally and returns its new version. */
@@ -116,7 +126,7 @@ public final class CasEvaluator {
             Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry) {
         CasHeader current = header(key);
         if (current.version() != expectedVersion) {
-            return conflict(key);
+            return conflict(key, current);
         }
         return new CasOutcome.Swapped(
                 write(key, current, nextVersion(key, expectedVersion), value, expiry));
@@ -126,7 +136,7 @@ public final class CasEvaluator {
     public CasOutcome compareAndDelete(Bytes key, long expectedVersion) {
         CasHeader current = header(key);
         if (current.version() != expectedVersion) {
-            return conflict(key);
+            return conflict(key, current);
         }
         delete(key, current);
         return new CasOutcome.Swapped(0);
@@ -212,8 +222,7 @@ public final class CasEvaluator {
                 .subMap(range.startInclusive(), KeyRangeSet.endOf(range))
                 .forEach((key, record) -> {
                     if (record != null) {
-                        int size = CasRecord.headerSize(record.expiry()) + record.value().size();
-                        listing.add(key, record.version(), size);
+                        listing.add(key, record.version(), CasRecord.inlineSize(record));
                     }
                 });
         for (KeyRange gap : deletedRanges.gapsIn(range)) {
@@ -261,7 +270,7 @@ public final class CasEvaluator {
     public void setDeadline(Bytes key, KeyExpiry.Deadline deadline) {
         CasValue current = get(key);
         if (current != null) {
-            updateIndex(key, new CasHeader(current.version(), current.expiry()), deadline);
+            updateIndex(key, CasHeader.of(current), deadline);
             written.put(key, new CasValue(current.version(), current.value(), deadline));
         }
     }
@@ -292,13 +301,28 @@ public final class CasEvaluator {
         addIndexChanges(writes);
         for (KeyRange range : deletedRanges.ranges()) {
             writes.add(new RangeDeletion(ColumnFamily.CAS, range));
+            writes.add(new RangeDeletion(ColumnFamily.LARGE_CAS, range));
         }
-        written.forEach((key, value) ->
-                writes.add(
-                        new Mutation(
-                                ColumnFamily.CAS,
-                                key,
-                                value == null ? null : CasRecord.encode(value))));
+        written.forEach((key, record) -> addRecord(writes, key, record));
+    }
+
+    private void addRecord(WriteSet writes, Bytes key, @Nullable CasValue record) {
+        byte[] stored = record == null ? null : CasRecord.encode(record);
+        CasHeader header = record == null ? CasHeader.ABSENT : CasHeader.of(record);
+        if (header.isLarge()) {
+            writes.add(new Mutation(ColumnFamily.LARGE_CAS, key, stored));
+            stored = CasRecord.encodeStub(header);
+        } else if (replacedLarge.contains(key)) {
+            writes.add(new Mutation(ColumnFamily.LARGE_CAS, key, null));
+        }
+        writes.add(new Mutation(ColumnFamily.CAS, key, stored));
+    }
+
+    private void replace(Bytes key, CasHeader current, @Nullable CasValue next) {
+        if (current.isLarge()) {
+            replacedLarge.add(key);
+        }
+        written.put(key, next);
     }
 
     private void addIndexChanges(WriteSet writes) {
@@ -323,7 +347,7 @@ public final class CasEvaluator {
             expiry = resolve(change, expiry);
             updateIndex(key, current, expiry);
         }
-        written.put(key, new CasValue(version, value, expiry));
+        replace(key, current, new CasValue(version, value, expiry));
         highestVersion = maxUnsigned(highestVersion, version);
         return version;
     }
@@ -340,7 +364,7 @@ public final class CasEvaluator {
 
     private void delete(Bytes key, CasHeader current) {
         if (current.version() != 0) {
-            written.put(key, null);
+            replace(key, current, null);
             updateIndex(key, current, null);
             versionFloor = maxUnsigned(versionFloor, current.version());
         }
@@ -365,16 +389,23 @@ public final class CasEvaluator {
     public CasHeader header(Bytes key) {
         CasValue uncommitted = written.get(key);
         if (uncommitted != null) {
-            return new CasHeader(uncommitted.version(), uncommitted.expiry());
+            return CasHeader.of(uncommitted);
         }
         return isDeleted(key) ? CasHeader.ABSENT : committed.header(key);
     }
 
-    private CasOutcome conflict(Bytes key) {
+    private CasOutcome conflict(Bytes key, CasHeader header) {
+        if (header.isLarge() && !conflictValueBudget.test(header.largeValueBytes())) {
+            return new CasOutcome.Conflict(header.version(), null);
+        }
         CasValue current = get(key);
-        return current == null
-                ? new CasOutcome.Conflict(0, null)
-                : new CasOutcome.Conflict(current.version(), current.value());
+        return new CasOutcome.Conflict(
+                header.version(),
+                current != null
+                                && (header.isLarge()
+                                        || conflictValueBudget.test(current.value().size()))
+                        ? current.value()
+                        : null);
     }
 
     /**

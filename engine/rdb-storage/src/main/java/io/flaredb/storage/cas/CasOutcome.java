@@ -16,7 +16,7 @@ public sealed interface CasOutcome {
      * The key did not have the expected version. Nothing changed.
      *
      * @param currentVersion unsigned; 0 if the key is absent
-     * @param currentValue null if the key is absent
+     * @param currentValue null if the key is absent or the value was omitted
      */
     record Conflict(long currentVersion, @Nullable Bytes currentValue) implements CasOutcome {}
 }

@@ -15,17 +15,23 @@ import org.jspecify.annotations.Nullable;
  * <pre>
  * permanent key   [u64 version, not 0][value]
  * expiring key    [u64 0][u64 version, not 0][expiry][value]
+ * stub            [u64 0][u64 version, not 0][u8 3][u32 value size][expiry, if any]
  * index entry     [expiry]
  *
  * expiry          [u8 1][u64 deadline in region time, ms] or [u8 2][lease ID, 16 bytes]
  * </pre>
  */
 public final class CasRecord {
-    /** The maximum number of bytes that precede the value. */
-    public static final int MAX_HEADER_BYTES = 2 * Long.BYTES + 1 + ExpiryLimits.LEASE_ID_BYTES;
+    /** The maximum number of bytes that precede the value, or that a stub has. */
+    public static final int MAX_HEADER_BYTES =
+            2 * Long.BYTES + 1 + Integer.BYTES + 1 + ExpiryLimits.LEASE_ID_BYTES;
+
+    /** A record with a longer value is stored in {@link ColumnFamily#LARGE_CAS}. */
+    public static final int MAX_INLINE_BYTES = 16 * 1024;
 
     private static final byte DEADLINE = 1;
     private static final byte ATTACHED = 2;
+    private static final byte STUB = 3;
 
     private CasRecord() {}
 
@@ -41,13 +47,40 @@ public final class CasRecord {
         return out.put(value).array();
     }
 
+    /** Encodes the stub that takes the place of a large record. */
+    static byte[] encodeStub(CasHeader header) {
+        ByteBuffer out = ByteBuffer.allocate(MAX_HEADER_BYTES);
+        out.putLong(0).putLong(header.version()).put(STUB).putInt(header.largeValueBytes());
+        if (header.expiry() != null) {
+            putExpiry(out, header.expiry());
+        }
+        return Arrays.copyOf(out.array(), out.position());
+    }
+
+    public static boolean isStub(byte[] stored) {
+        return stored.length > 2 * Long.BYTES
+                && stored[2 * Long.BYTES] == STUB
+                && longAt(stored, 0) == 0;
+    }
+
+    /** Returns the size of a record's entry in {@link ColumnFamily#CAS}. */
+    static int inlineSize(CasValue record) {
+        CasHeader header = CasHeader.of(record);
+        return header.isLarge()
+                ? encodeStub(header).length
+                : headerSize(record.expiry()) + record.value().size();
+    }
+
     /**
      * Decodes a stored value.
      *
-     * @throws DataCorruptionException if {@code stored} has no valid header
+     * @throws DataCorruptionException if {@code stored} is a stub or has no valid header
      */
     public static CasValue decode(Bytes key, byte[] stored) {
         CasHeader header = header(key, stored);
+        if (header.isLarge()) {
+            throw corrupt(key, ColumnFamily.CAS, "value");
+        }
         byte[] value = Arrays.copyOfRange(stored, headerSize(header.expiry()), stored.length);
         return new CasValue(header.version(), Bytes.wrap(value), header.expiry());
     }
@@ -67,13 +100,21 @@ public final class CasRecord {
         if (version == 0) {
             throw corrupt(key, ColumnFamily.CAS, "version");
         }
+        ByteBuffer in = ByteBuffer.wrap(stored).position(2 * Long.BYTES);
+        if (!isStub(stored)) {
+            return new CasHeader(version, getExpiry(key, ColumnFamily.CAS, in));
+        }
+        in.get();
+        int size = in.remaining() < Integer.BYTES ? 0 : in.getInt();
+        if (size <= 0) {
+            throw corrupt(key, ColumnFamily.CAS, "value size");
+        }
         return new CasHeader(
-                version,
-                getExpiry(key, ColumnFamily.CAS, ByteBuffer.wrap(stored).position(2 * Long.BYTES)));
+                version, in.hasRemaining() ? getExpiry(key, ColumnFamily.CAS, in) : null, size);
     }
 
     /** Returns the number of bytes that precede the value of a key with this expiry. */
-    public static int headerSize(@Nullable KeyExpiry expiry) {
+    private static int headerSize(@Nullable KeyExpiry expiry) {
         return expiry == null ? Long.BYTES : 2 * Long.BYTES + sizeOf(expiry);
     }
 

@@ -55,6 +55,12 @@ final class KvReader implements CasEvaluator.CommittedState {
     @Override
     public @Nullable CasValue getVersioned(Bytes key) {
         byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, Source.ALL);
+        if (stored != null && CasRecord.isStub(stored)) {
+            // The key may change between two reads.
+            stored =
+                    this.<byte @Nullable []>atSnapshot(
+                            snapshot -> getRecord(snapshot::get, ColumnFamily.CAS, key));
+        }
         return stored == null ? null : CasRecord.decode(key, stored);
     }
 
@@ -72,7 +78,7 @@ final class KvReader implements CasEvaluator.CommittedState {
                 while (wanted && cursor.next()) {
                     Bytes key = Bytes.wrap(cursor.key());
                     int size = cursor.valueSize();
-                    long version = CasRecord.header(key, casHeader(key, cursor, size)).version();
+                    long version = casHeader(key, cursor, size).version();
                     wanted = visitor.visit(key, version, size);
                 }
             }
@@ -96,7 +102,7 @@ final class KvReader implements CasEvaluator.CommittedState {
 
     @Nullable CasValue getVersionedFromMemory(Bytes key) {
         byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, Source.MEMORY);
-        return stored == null ? null : CasRecord.decode(key, stored);
+        return stored == null || CasRecord.isStub(stored) ? null : CasRecord.decode(key, stored);
     }
 
     BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
@@ -112,13 +118,31 @@ final class KvReader implements CasEvaluator.CommittedState {
             List<Bytes> keys,
             long maxBytes,
             BiFunction<Bytes, byte[], E> decode) {
-        return atSnapshot(
-                snapshot -> getAll(key -> snapshot.get(family, key), keys, maxBytes, decode));
+        return atSnapshot(snapshot -> getAll(snapshot::get, family, keys, maxBytes, decode));
+    }
+
+    /** Returns a key's record, or null if the key is absent. */
+    static byte @Nullable [] getRecord(PointRead source, ColumnFamily family, Bytes key) {
+        byte[] stored = source.get(family, key);
+        return stored == null ? null : resolveStub(source, family, key, stored);
+    }
+
+    /**
+     * Returns the stub itself if its record is missing, so that decoding reports the corruption.
+     */
+    private static byte[] resolveStub(
+            PointRead source, ColumnFamily family, Bytes key, byte[] stored) {
+        byte[] large =
+                family == ColumnFamily.CAS && CasRecord.isStub(stored)
+                        ? source.get(ColumnFamily.LARGE_CAS, key)
+                        : null;
+        return large == null ? stored : large;
     }
 
     /** Reads the keys one by one, because RocksDB's multiGet reports a corrupt key as absent. */
     static <E> BatchPage<E> getAll(
             PointRead source,
+            ColumnFamily family,
             List<Bytes> keys,
             long maxBytes,
             BiFunction<Bytes, byte[], E> decode) {
@@ -126,7 +150,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         long bytes = 0;
         for (int i = 0; i < keys.size(); i++) {
             Bytes key = keys.get(i);
-            byte[] stored = source.get(key);
+            byte[] stored = getRecord(source, family, key);
             if (stored != null) {
                 bytes += key.size() + stored.length;
                 if (bytes > maxBytes && !found.isEmpty()) {
@@ -152,7 +176,12 @@ final class KvReader implements CasEvaluator.CommittedState {
 
     <E> ScanPage<E> scan(ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
         return atSnapshot(snapshot ->
-                scan(snapshot.cursor(family, scan.range(), scan.reverse()), family, scan, decode));
+                scan(
+                        snapshot.cursor(family, scan.range(), scan.reverse()),
+                        snapshot::get,
+                        family,
+                        scan,
+                        decode));
     }
 
     AppliedPage scanVersioned(RegionId region, RangeScan scan) {
@@ -160,7 +189,8 @@ final class KvReader implements CasEvaluator.CommittedState {
             long applied = RegionMetadata.readAppliedIndex(snapshot, region);
             EntryCursor cursor = snapshot.cursor(ColumnFamily.CAS, scan.range(), scan.reverse());
             return new AppliedPage(
-                    scan(cursor, ColumnFamily.CAS, scan, KvReader::casEntry), applied);
+                    scan(cursor, snapshot::get, ColumnFamily.CAS, scan, KvReader::casEntry),
+                    applied);
         });
     }
 
@@ -172,15 +202,19 @@ final class KvReader implements CasEvaluator.CommittedState {
         });
     }
 
-    /** Returns the part of the cursor's CAS record that precedes the value. */
-    private static byte[] casHeader(Bytes key, EntryCursor cursor, int size) {
-        byte[] prefix = cursor.valuePrefix(Math.min(CasRecord.MAX_HEADER_BYTES, size));
-        return Arrays.copyOf(prefix, CasRecord.headerSize(CasRecord.header(key, prefix).expiry()));
+    private static CasHeader casHeader(Bytes key, EntryCursor cursor, int size) {
+        return CasRecord.header(
+                key, cursor.valuePrefix(Math.min(CasRecord.MAX_HEADER_BYTES, size)));
+    }
+
+    private static byte[] withEmptyValue(CasHeader header) {
+        return CasRecord.encode(new CasValue(header.version(), Bytes.EMPTY, header.expiry()));
     }
 
     /** Reads a page from a cursor and closes it. */
     static <E> ScanPage<E> scan(
             EntryCursor cursor,
+            PointRead source,
             ColumnFamily family,
             RangeScan scan,
             BiFunction<Bytes, byte[], E> decode) {
@@ -201,10 +235,10 @@ final class KvReader implements CasEvaluator.CommittedState {
                     skippedBytes += size;
                     stored =
                             family == ColumnFamily.CAS
-                                    ? casHeader(key, cursor, size)
+                                    ? withEmptyValue(casHeader(key, cursor, size))
                                     : cursor.valuePrefix(0);
                 } else {
-                    stored = cursor.value();
+                    stored = resolveStub(source, family, key, cursor.value());
                 }
                 returnedBytes += key.size() + stored.length;
                 if (returnedBytes > scan.maxBytes() && !entries.isEmpty()) {
@@ -267,8 +301,9 @@ final class KvReader implements CasEvaluator.CommittedState {
         });
     }
 
+    /** Reads stored entries at one point in time. */
     interface PointRead {
-        byte @Nullable [] get(Bytes key);
+        byte @Nullable [] get(ColumnFamily family, Bytes key);
     }
 
     enum Source {

@@ -15,6 +15,7 @@ import io.flaredb.storage.rocks.RocksStore;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ReadOptions;
@@ -74,70 +75,66 @@ public final class PinnedView implements KvView, AutoCloseable {
     public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
         return read(options ->
                 KvReader.getAll(
-                        key -> store.get(ColumnFamily.RAW, options, key.unsafeArray()),
-                        keys,
-                        maxBytes,
-                        KvReader::rawEntry));
+                        source(options), ColumnFamily.RAW, keys, maxBytes, KvReader::rawEntry));
     }
 
     @Override
     public ScanPage<RawEntry> scan(RangeScan scan) {
-        return iterate(
-                ColumnFamily.RAW,
-                scan.range(),
-                scan.reverse(),
-                cursor -> KvReader.scan(cursor, ColumnFamily.RAW, scan, KvReader::rawEntry));
+        return scanFamily(ColumnFamily.RAW, scan, KvReader::rawEntry);
     }
 
     @Override
     public CountPage count(KeyRange range, int limit) {
-        return iterate(ColumnFamily.RAW, range, false, cursor -> KvReader.count(cursor, limit));
+        return read(
+                options -> KvReader.count(cursor(options, ColumnFamily.RAW, range, false), limit));
     }
 
     @Override
     public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
         return read(options ->
                 KvReader.getAll(
-                        key -> store.get(ColumnFamily.CAS, options, key.unsafeArray()),
-                        keys,
-                        maxBytes,
-                        KvReader::casEntry));
+                        source(options), ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry));
     }
 
     @Override
     public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return iterate(
-                ColumnFamily.CAS,
-                scan.range(),
-                scan.reverse(),
-                cursor -> KvReader.scan(cursor, ColumnFamily.CAS, scan, KvReader::casEntry));
+        return scanFamily(ColumnFamily.CAS, scan, KvReader::casEntry);
     }
 
     @Override
     public CountPage countVersioned(KeyRange range, int limit) {
-        return iterate(ColumnFamily.CAS, range, false, cursor -> KvReader.count(cursor, limit));
+        return read(
+                options -> KvReader.count(cursor(options, ColumnFamily.CAS, range, false), limit));
     }
 
     @Override
     public ScanPage<RawEntry> scanExtensions(RangeScan scan) {
-        return iterate(
-                ColumnFamily.EXTENSIONS,
-                scan.range(),
-                scan.reverse(),
-                cursor -> KvReader.scan(cursor, ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry));
+        return scanFamily(ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry);
     }
 
     private byte @Nullable [] stored(ColumnFamily family, Bytes key) {
         return this.<byte @Nullable []>read(
-                options -> store.get(family, options, key.unsafeArray()));
+                options -> KvReader.getRecord(source(options), family, key));
     }
 
-    private <T> T iterate(
-            ColumnFamily family, KeyRange range, boolean reverse, Function<RangeCursor, T> reader) {
+    private KvReader.PointRead source(ReadOptions options) {
+        return (family, key) -> store.get(family, options, key.unsafeArray());
+    }
+
+    private <E> ScanPage<E> scanFamily(
+            ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
         return read(options ->
-                reader.apply(
-                        new RangeCursor(
-                                store, family, range, options.setFillCache(false), reverse)));
+                KvReader.scan(
+                        cursor(options, family, scan.range(), scan.reverse()),
+                        source(options),
+                        family,
+                        scan,
+                        decode));
+    }
+
+    private RangeCursor cursor(
+            ReadOptions options, ColumnFamily family, KeyRange range, boolean reverse) {
+        return new RangeCursor(store, family, range, options.setFillCache(false), reverse);
     }
 
     private <T extends @Nullable Object> T read(Function<ReadOptions, T> reader) {

@@ -25,7 +25,11 @@ import org.rocksdb.Slice;
  */
 public final class RangeEstimator {
     private static final List<ColumnFamily> FAMILIES =
-            List.of(ColumnFamily.RAW, ColumnFamily.CAS, ColumnFamily.EXTENSIONS);
+            List.of(
+                    ColumnFamily.RAW,
+                    ColumnFamily.CAS,
+                    ColumnFamily.LARGE_CAS,
+                    ColumnFamily.EXTENSIONS);
     private static final int SAMPLES = 256;
     private static final int SLICES = 8;
     private static final int MAX_BISECTIONS = 256;
@@ -122,7 +126,9 @@ public final class RangeEstimator {
                             false);
                 }
                 bytes += key.size() + cursor.valueSize();
-                keys++;
+                if (family != ColumnFamily.LARGE_CAS) { // its keys are counted by their stubs
+                    keys++;
+                }
                 if (bytes - sampledBytes >= limitBytes / SAMPLES) {
                     samples.add(new Sample(key, bytes - sampledBytes));
                     sampledBytes = bytes;

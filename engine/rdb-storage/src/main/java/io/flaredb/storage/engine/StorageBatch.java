@@ -30,6 +30,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
+import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -124,6 +125,11 @@ public final class StorageBatch implements AutoCloseable {
     public void setDeadline(Bytes key, KeyExpiry.Deadline deadline) {
         checkKey(key);
         cas.setDeadline(key, deadline);
+    }
+
+    /** See {@link CasEvaluator#limitConflictValues}. */
+    public void limitConflictValues(IntPredicate budget) {
+        cas.limitConflictValues(budget);
     }
 
     /** Writes a raw key. */
@@ -303,7 +309,7 @@ public final class StorageBatch implements AutoCloseable {
 
     /**
      * Returns the versions of the CAS keys in a range, including the writes of this batch. Returns
-     * null if the range has more than 10,000 keys, 4 MiB of keys or 64 MiB of records.
+     * null if the range has more than 10,000 keys, 4 MiB of keys or 64 MiB of records and stubs.
      */
     public @Nullable SortedMap<Bytes, Long> listVersions(KeyRange range) {
         checkRange(range);

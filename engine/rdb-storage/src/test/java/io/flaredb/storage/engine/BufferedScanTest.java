@@ -184,7 +184,14 @@ final class BufferedScanTest {
                                                 scan.keysOnly() ? Bytes.EMPTY : entry.getValue()))
                                 .toList();
         EntryCursor cursor = snapshot.cursor(ColumnFamily.RAW, scan.range(), scan.reverse());
-        assertThat(KvReader.scan(cursor, ColumnFamily.RAW, scan, KvReader::rawEntry).entries())
+        assertThat(
+                        KvReader.scan(
+                                        cursor,
+                                        (_, _) -> null,
+                                        ColumnFamily.RAW,
+                                        scan,
+                                        KvReader::rawEntry)
+                                .entries())
                 .as("%s", scan)
                 .isEqualTo(expected);
     }

@@ -46,7 +46,8 @@ class RaftLogOpenerTest {
                         "leases",
                         "transactions",
                         "history",
-                        "extensions");
+                        "extensions",
+                        "large_cas");
         assertThat(columnFamilies(dir.resolve("raft")))
                 .containsExactlyInAnyOrder("default", "raft_log", "raft_state");
     }

@@ -110,6 +110,8 @@ final class WatchPageReader {
             peer.checkDataUnchanged(snapshotInstalls, epochVersion);
             return result;
         } catch (DataCorruptionException e) {
+            // An install replaces stubs and their records separately.
+            peer.checkDataUnchanged(snapshotInstalls, epochVersion);
             onCorruption.accept(e);
             throw e;
         }
