@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasOperation;
@@ -208,6 +209,14 @@ class WatchRpcTest {
         // A slow rejection of a cursor follows responses that repeat the cursor.
         assertThatThrownBy(() -> watch(request).forEachRemaining(_ -> {}))
                 .hasMessageStartingWith(message);
+    }
+
+    @Test
+    void countsAWatchWithLongKeysAsSeveral() {
+        watch(ALL.toBuilder().setStartKey(ByteString.copyFrom(new byte[600])).build());
+        watch(ALL);
+
+        assertThatThrownBy(() -> watch(ALL)).hasMessageContaining("the store forwards 3");
     }
 
     @Test

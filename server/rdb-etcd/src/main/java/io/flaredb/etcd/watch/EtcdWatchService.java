@@ -6,6 +6,8 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.admission.UserQuota;
 import io.flaredb.server.rpc.StreamReset;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
@@ -14,7 +16,8 @@ import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.ArrayDeque;
+import java.util.Queue;
 
 /** Serves etcd's {@code Watch} service. Thread-safe. */
 public final class EtcdWatchService implements BindableService {
@@ -23,12 +26,20 @@ public final class EtcdWatchService implements BindableService {
 
     private static final int REQUEST_OVERHEAD_BYTES = 512;
 
+    /** A stream may always queue one request up to this size. */
+    private static final int SMALL_REQUEST_BYTES = 1_024;
+
     private static final WatchResponse RESET = WatchResponse.newBuilder().build();
 
     private final EtcdWatchDispatcher dispatcher;
+    private final long maxTotalQueuedBytes;
+    private final RequestMemoryBudget budget;
+    private final UserQuota quota = new UserQuota();
 
     public EtcdWatchService(EtcdWatchDispatcher dispatcher) {
         this.dispatcher = dispatcher;
+        this.maxTotalQueuedBytes = dispatcher.resources().limits().maxUnsentBytes() / 2;
+        this.budget = new RequestMemoryBudget(maxTotalQueuedBytes);
     }
 
     @Override
@@ -52,8 +63,13 @@ public final class EtcdWatchService implements BindableService {
         EtcdWatchStream stream = dispatcher.open(CallerIdentity.current(), sink);
         call.setOnReadyThreshold(1); // ready means that nothing is unsent
         call.setOnReadyHandler(stream::onReady);
-        call.setOnCancelHandler(stream::close);
-        call.setOnCloseHandler(stream::close);
+        Runnable close =
+                () -> {
+                    stream.close();
+                    sink.releaseQueued();
+                };
+        call.setOnCancelHandler(close);
+        call.setOnCloseHandler(close);
         call.disableAutoRequest();
         call.request(1);
         return new StreamObserver<>() {
@@ -79,9 +95,15 @@ public final class EtcdWatchService implements BindableService {
         };
     }
 
-    private static final class CallSink implements EtcdWatchSink {
+    private final class CallSink implements EtcdWatchSink {
         private final ServerCallStreamObserver<WatchResponse> call;
-        private final AtomicInteger queuedBytes = new AtomicInteger();
+        private final String user = CallerIdentity.current().userName();
+
+        // Guarded by this.
+        private final Queue<Integer> reserved =
+                new ArrayDeque<>(); // the sizes of the queued requests
+        private int reservedBytes;
+        private boolean hasUnreserved; // a last request that did not fit the budget
 
         CallSink(ServerCallStreamObserver<WatchResponse> call) {
             this.call = call;
@@ -111,21 +133,70 @@ public final class EtcdWatchService implements BindableService {
         }
 
         void onRequestQueued(WatchRequest request) {
-            if (queuedBytes.addAndGet(memoryOf(request)) < MAX_QUEUED_BYTES) {
+            if (enqueue(request.getSerializedSize())) {
                 call.request(1);
             }
         }
 
         @Override
         public void onRequestHandled(WatchRequest request) {
-            int before = queuedBytes.getAndAdd(-memoryOf(request));
-            if (before >= MAX_QUEUED_BYTES && before - memoryOf(request) < MAX_QUEUED_BYTES) {
+            if (dequeue()) {
                 call.request(1);
             }
         }
 
-        private static int memoryOf(WatchRequest request) {
-            return REQUEST_OVERHEAD_BYTES + request.getSerializedSize();
+        /** Returns whether the stream may read a further request. */
+        private synchronized boolean enqueue(int sizeBytes) {
+            if (tryReserve(sizeBytes)) {
+                reserved.add(sizeBytes);
+                reservedBytes += REQUEST_OVERHEAD_BYTES + sizeBytes;
+            } else if (sizeBytes <= SMALL_REQUEST_BYTES) {
+                hasUnreserved = true;
+            } else {
+                throw EtcdException.limitExceeded(
+                        "the queued watch requests exceed %d bytes, or half of that for one user; retry later"
+                                .formatted(maxTotalQueuedBytes));
+            }
+            return !isPaused();
+        }
+
+        private boolean tryReserve(int sizeBytes) {
+            if (!budget.tryReserve(sizeBytes)) {
+                return false;
+            }
+            boolean fits = quota.tryReserve(user, quotaOf(sizeBytes), maxTotalQueuedBytes / 2);
+            if (!fits) {
+                budget.release(sizeBytes);
+            }
+            return fits;
+        }
+
+        /** Returns whether the stream resumes reading. */
+        private synchronized boolean dequeue() {
+            boolean wasPaused = isPaused();
+            Integer sizeBytes = reserved.poll();
+            if (sizeBytes == null) {
+                hasUnreserved = false;
+            } else {
+                reservedBytes -= REQUEST_OVERHEAD_BYTES + sizeBytes;
+                budget.release(sizeBytes);
+                quota.release(user, quotaOf(sizeBytes));
+            }
+            return wasPaused && !isPaused();
+        }
+
+        synchronized void releaseQueued() {
+            while (!reserved.isEmpty()) {
+                var _ = dequeue();
+            }
+        }
+
+        private boolean isPaused() {
+            return hasUnreserved || reservedBytes >= MAX_QUEUED_BYTES;
+        }
+
+        private static long quotaOf(int sizeBytes) {
+            return (long) sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
         }
     }
 }

@@ -19,9 +19,6 @@ import org.jspecify.annotations.Nullable;
 final class WatcherRegistry {
     private static final int MAX_COMPACTED_IDS = 256;
 
-    /** A watcher counts once more against {@code --max-watches} for each such part of its keys. */
-    private static final int KEY_BYTES_PER_SLOT = 8 * 1024;
-
     /** Reports an invalid request with etcd's {@code cancel_reason}. */
     static final class InvalidWatchException extends RuntimeException {
         private static final long serialVersionUID = 1;
@@ -64,7 +61,7 @@ final class WatcherRegistry {
         if (request.getWatchId() != 0 && isInUse(request.getWatchId())) {
             throw new InvalidWatchException("mvcc: duplicate watch ID provided on the WatchStream");
         }
-        acquire(slotsOf(range));
+        admission.acquire(caller, range);
         long id = request.getWatchId() != 0 ? request.getWatchId() : assignId();
         EtcdWatcher watcher = new EtcdWatcher(id, range, request, state, onPending);
         byId.put(id, watcher);
@@ -87,29 +84,6 @@ final class WatcherRegistry {
         return byId.containsKey(id) || compactedIds.contains(id);
     }
 
-    private static int slotsOf(KeyRange range) {
-        return 1
-                + (range.startInclusive().size() + range.endExclusive().size())
-                        / KEY_BYTES_PER_SLOT;
-    }
-
-    private void acquire(int slots) {
-        for (int i = 0; i < slots; i++) {
-            try {
-                admission.acquire(caller);
-            } catch (WatchRejectedException e) {
-                release(i);
-                throw e;
-            }
-        }
-    }
-
-    private void release(int slots) {
-        for (int i = 0; i < slots; i++) {
-            admission.release(caller);
-        }
-    }
-
     @Nullable EtcdWatcher find(long id) {
         return byId.get(id);
     }
@@ -120,7 +94,7 @@ final class WatcherRegistry {
 
     void remove(EtcdWatcher watcher) {
         byId.remove(watcher.id());
-        release(slotsOf(watcher.range()));
+        admission.release(caller, watcher.range());
     }
 
     void keepCompactedId(long id) {

@@ -15,6 +15,7 @@ import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Event;
+import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
@@ -45,6 +46,8 @@ import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchResources;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
+import io.grpc.Grpc;
+import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -334,8 +337,46 @@ class EtcdWatchTest {
     }
 
     @Test
+    void limitsTheQueuedRequestsOfAllStreams() throws Exception {
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY);
+        CompletableFuture<Boolean> resumed = new CompletableFuture<>();
+        dispatcher.loop().execute(resumed::join);
+        var server =
+                Grpc.newServerBuilderForPort(0, InsecureServerCredentials.create())
+                        .directExecutor()
+                        .addService(new EtcdWatchService(dispatcher))
+                        .build()
+                        .start();
+        var channel = TestKeySpace.connect(new HostAndPort("127.0.0.1", server.getPort()));
+        try {
+            var large = create(all().setKey(copyFromUtf8(prefix + "k".repeat(9_000))));
+            var queued = WatchGrpc.newBlockingV2Stub(channel).watch();
+            queued.write(large);
+            var small = WatchGrpc.newBlockingV2Stub(channel).watch();
+            small.write(create(all()));
+            small.write(create(all()));
+            var rejected = WatchGrpc.newBlockingV2Stub(channel).watch();
+            rejected.write(large);
+            // The connection delivers this call after the others.
+            assertThatThrownBy(() -> KVGrpc.newBlockingStub(channel).put(put("k", "v").build()))
+                    .hasMessageStartingWith("UNIMPLEMENTED");
+            resumed.complete(true);
+
+            assertThatThrownBy(() -> read(rejected)).hasMessageContaining("queued watch requests");
+            assertThat(read(queued).getCreated()).isTrue();
+            assertThat(read(small).getWatchId()).isZero();
+            assertThat(read(small).getWatchId()).isOne();
+        } finally {
+            resumed.complete(true);
+            channel.shutdownNow();
+            server.shutdownNow();
+        }
+    }
+
+    @Test
     void rejectsWatchersBeyondTheStoresLimit() {
-        Client client = new Client(dispatcher(TINY, Duration.ofHours(1), 2));
+        Client client = new Client(dispatcher(TINY, Duration.ofHours(1), 3));
+        client.watch(all());
         client.watch(all());
         client.stream.onRequest(create(all().setKey(copyFromUtf8(prefix + "k".repeat(9_000)))));
         assertThat(client.next().getCancelReason()).contains("too many watches");

@@ -14,12 +14,11 @@ import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchStream;
 import java.time.Duration;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SequencedMap;
-import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -47,9 +46,10 @@ public final class WatchProxy {
     private final Function<Throwable, RequestFailure> classifier;
 
     // The following fields are guarded by this.
-    private final Set<ForwardedWatch> watches = new HashSet<>();
+    private final Map<ForwardedWatch, Integer> watches = new HashMap<>(); // with their slots
     private final Map<String, Integer> countByUser = new HashMap<>();
     private final SequencedMap<ForwardedWatch, Long> unsent = new LinkedHashMap<>(); // oldest first
+    private int count;
     private long unsentBytes;
     private boolean closed;
     private long resumedWatches;
@@ -81,7 +81,7 @@ public final class WatchProxy {
     /** Starts a watch, and reports everything to the call, including an invalid request. */
     public WatchStream open(WatchRequest request, CallerIdentity caller, Call call) {
         ForwardedWatch watch = new ForwardedWatch(this, cluster, timer, classifier, caller, call);
-        RequestFailure rejection = admit(watch);
+        RequestFailure rejection = admit(watch, limits.slotsOf(request.getSerializedSize()));
         if (rejection == null) {
             watch.start(request);
         } else {
@@ -95,22 +95,23 @@ public final class WatchProxy {
         return handler.findForwardingDenial(caller, range);
     }
 
-    private synchronized @Nullable RequestFailure admit(ForwardedWatch watch) {
+    private synchronized @Nullable RequestFailure admit(ForwardedWatch watch, int slots) {
         if (closed) {
             return SHUTTING_DOWN;
         }
-        if (watches.size() >= limits.maxWatches()) {
-            return tooMany("the store forwards " + watches.size());
+        if (count + slots > limits.maxWatches()) {
+            return tooMany("the store forwards " + count);
         }
         CallerIdentity caller = watch.caller();
         if (caller.kind() == CallerIdentity.Kind.USER) {
             int own = countByUser.getOrDefault(caller.name(), 0);
-            if (own >= limits.maxWatchesPerUser()) {
+            if (own + slots > limits.maxWatchesPerUser()) {
                 return tooMany("the store forwards %d for user %s".formatted(own, caller.name()));
             }
-            countByUser.put(caller.name(), own + 1);
+            countByUser.put(caller.name(), own + slots);
         }
-        watches.add(watch);
+        watches.put(watch, slots);
+        count += slots;
         return null;
     }
 
@@ -119,7 +120,7 @@ public final class WatchProxy {
                 Code.FAILED_PRECONDITION,
                 "too many watches: "
                         + usage
-                        + ", which is the maximum; close unused watches, or raise --max-watches",
+                        + ", and this one would exceed the maximum; close unused watches, or raise --max-watches",
                 null);
     }
 
@@ -134,9 +135,11 @@ public final class WatchProxy {
 
     synchronized void release(ForwardedWatch watch) {
         onSent(watch);
-        if (watches.remove(watch) && watch.caller().kind() == CallerIdentity.Kind.USER) {
+        int slots = Objects.requireNonNullElse(watches.remove(watch), 0);
+        count -= slots;
+        if (watch.caller().kind() == CallerIdentity.Kind.USER) {
             countByUser.computeIfPresent(
-                    watch.caller().name(), (_, own) -> own == 1 ? null : own - 1);
+                    watch.caller().name(), (_, own) -> own == slots ? null : own - slots);
         }
     }
 
@@ -169,7 +172,7 @@ public final class WatchProxy {
         List<ForwardedWatch> open;
         synchronized (this) {
             closed = true;
-            open = List.copyOf(watches);
+            open = List.copyOf(watches.keySet());
         }
         open.forEach(watch -> watch.fail(SHUTTING_DOWN));
         // The status follows an unsent response. Reset only the calls whose clients do not read it.

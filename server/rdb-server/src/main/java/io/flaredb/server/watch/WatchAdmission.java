@@ -74,31 +74,38 @@ public final class WatchAdmission {
     }
 
     /** Counts a watch until it is {@link #release released}. */
-    public synchronized void acquire(CallerIdentity caller) {
-        if (count >= limits.maxWatches()) {
+    public synchronized void acquire(CallerIdentity caller, KeyRange range) {
+        int slots = slotsOf(range);
+        if (count + slots > limits.maxWatches()) {
             throw tooMany("the store has " + count);
         }
         if (caller.kind() == CallerIdentity.Kind.USER) {
             int own = countByUser.getOrDefault(caller.name(), 0);
-            if (own >= limits.maxWatchesPerUser()) {
+            if (own + slots > limits.maxWatchesPerUser()) {
                 throw tooMany("user %s has %d on the store".formatted(caller.name(), own));
             }
-            countByUser.put(caller.name(), own + 1);
+            countByUser.put(caller.name(), own + slots);
         }
-        count++;
+        count += slots;
+    }
+
+    private int slotsOf(KeyRange range) {
+        return limits.slotsOf(range.startInclusive().size() + range.endExclusive().size());
     }
 
     private static WatchRejectedException tooMany(String usage) {
         return new WatchRejectedException(
                 RequestFailure.Code.FAILED_PRECONDITION,
-                "too many watches: %s, which is the maximum; close unused watches, watch a prefix instead of many keys, or raise --max-watches"
+                "too many watches: %s, and this one would exceed the maximum; close unused watches, watch a prefix instead of many keys, or raise --max-watches"
                         .formatted(usage));
     }
 
-    public synchronized void release(CallerIdentity caller) {
-        count--;
+    public synchronized void release(CallerIdentity caller, KeyRange range) {
+        int slots = slotsOf(range);
+        count -= slots;
         if (caller.kind() == CallerIdentity.Kind.USER) {
-            countByUser.computeIfPresent(caller.name(), (_, own) -> own == 1 ? null : own - 1);
+            countByUser.computeIfPresent(
+                    caller.name(), (_, own) -> own == slots ? null : own - slots);
         }
     }
 

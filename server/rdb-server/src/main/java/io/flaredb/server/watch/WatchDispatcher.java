@@ -434,7 +434,7 @@ final class WatchDispatcher {
 
             waitingForScan.remove(this);
             waitingForLoad.remove(this);
-            admission.release(subscription.caller());
+            admission.release(subscription.caller(), subscription.range());
             if (watcher != null) {
                 RegionWatchers region = watcher.region();
                 region.remove(watcher);

@@ -135,7 +135,7 @@ public final class WatchHandler implements AutoCloseable {
         if (closed) {
             throw WatchDispatcher.shuttingDown();
         }
-        admission.acquire(subscription.caller());
+        admission.acquire(subscription.caller(), subscription.range());
         CompletableFuture<?> readable =
                 CompletableFuture.completedFuture(peer)
                         .thenCompose(this::markWatched)

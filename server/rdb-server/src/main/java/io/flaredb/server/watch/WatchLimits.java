@@ -23,6 +23,8 @@ public record WatchLimits(
         Duration progressInterval,
         Duration stallTimeout) {
 
+    private static final int BYTES_PER_SLOT = 512;
+
     public static final WatchLimits DEFAULT =
             new WatchLimits(
                     1L << 30,
@@ -60,6 +62,14 @@ public record WatchLimits(
     public WatchLimits withMaxWatches(int value) {
         return new WatchLimits(
                 historyBytes, historyAge, value, maxUnsentBytes, progressInterval, stallTimeout);
+    }
+
+    /**
+     * Returns how often a watch counts against {@link #maxWatches}, given the size of the keys that
+     * it retains.
+     */
+    public int slotsOf(int keyBytes) {
+        return Math.min(1 + keyBytes / BYTES_PER_SLOT, maxWatchesPerUser());
     }
 
     /** Returns the share of {@link #maxWatches} that one authenticated user may have. */

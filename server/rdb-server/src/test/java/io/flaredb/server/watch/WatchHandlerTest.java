@@ -560,6 +560,16 @@ class WatchHandlerTest {
     }
 
     @Test
+    void countsAWatchWithLongKeysAsSeveral() {
+        start(LIMITS);
+        RecordingWatch watch = established(range(node, "a".repeat(4_096), "b"));
+        assertThat(gauge("streams")).isEqualTo(9);
+
+        watch.close();
+        await().until(() -> gauge("streams") == 0);
+    }
+
+    @Test
     void sendsNoEventAfterThePermissionIsRevoked() {
         start(LIMITS);
         access.update(policy(1, "a"));
