@@ -10,7 +10,6 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.CongestionWindow;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
@@ -18,23 +17,19 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.server.admission.ExpensiveWriteLimiter;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
-import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
-import io.flaredb.server.transaction.RegionWriter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -43,7 +38,8 @@ final class ExtensionOperations {
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
     private final RegionRouter router;
-    private final Set<String> expensiveWriters = ConcurrentHashMap.newKeySet();
+    private final ExpensiveWriteLimiter expensiveWrites =
+            new ExpensiveWriteLimiter(System::nanoTime);
     private final Map<String, StoreExtension> byType =
             Maps.uniqueIndex(StoreExtension.loadAll(), StoreExtension::type);
 
@@ -165,7 +161,10 @@ final class ExtensionOperations {
                     scope,
                     id,
                     writer ->
-                            writeExpensive(caller.userName(), writer, update.command())
+                            expensiveWrites
+                                    .start(
+                                            caller.userName(),
+                                            () -> writer.writeOnce(update.command()))
                                     .thenApply(ResponseMapper::opaque)
                                     .thenApply(respond));
         }
@@ -185,16 +184,6 @@ final class ExtensionOperations {
                                     ? opaque
                                     : new CommandResult.Opaque(opaque.retained(), Bytes.EMPTY));
                 });
-    }
-
-    /** Keeps a user from queueing many slow log entries ahead of the writes of others. */
-    private CompletableFuture<CommandResult> writeExpensive(
-            String user, RegionWriter writer, Command command) {
-        if (!expensiveWriters.add(user)) {
-            throw RegionErrors.serverIsBusy();
-        }
-        return Futures.started(() -> writer.writeOnce(command))
-                .whenComplete((_, _) -> expensiveWriters.remove(user));
     }
 
     private static ExtensionResponse responseOf(ByteString payload, @Nullable RegionPeer region) {
