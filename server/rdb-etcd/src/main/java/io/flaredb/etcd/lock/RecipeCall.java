@@ -21,7 +21,6 @@ import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
@@ -46,7 +45,7 @@ final class RecipeCall {
     private final EtcdWatchDispatcher watches;
     private final RequestContext context;
     private final RequestContext readContext;
-    private final Semaphore memory;
+    private final RecipeMemory memory;
     private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
     private volatile @Nullable Thread waiter;
     private int requestBytes;
@@ -58,7 +57,7 @@ final class RecipeCall {
             EtcdWatchDispatcher watches,
             CallerIdentity caller,
             String logName,
-            Semaphore memory) {
+            RecipeMemory memory) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
@@ -80,7 +79,7 @@ final class RecipeCall {
         int growthBytes =
                 requestBytes + (sizeBytes > UNCOUNTED_BYTES ? 2 * sizeBytes : 0) - reservedBytes;
         if (growthBytes > 0) {
-            if (!memory.tryAcquire(growthBytes)) {
+            if (!memory.tryReserve(context.caller(), growthBytes)) {
                 throw EtcdError.TOO_MANY_REQUESTS.exception();
             }
             reservedBytes += growthBytes;
@@ -95,7 +94,7 @@ final class RecipeCall {
         while (abortStatus.get() == null) {
             LockSupport.park(this);
         }
-        memory.release(reservedBytes);
+        memory.release(context.caller(), reservedBytes);
     }
 
     /** Returns an error that etcd reports with the code UNKNOWN. */

@@ -16,7 +16,6 @@ import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -30,18 +29,18 @@ public final class RecipeRunner implements AutoCloseable {
     private static final int REQUEST_COPIES = 4;
 
     // All key spaces share the heap.
-    private static final Semaphore WAITING_BYTES =
-            new Semaphore((int) HeapBudget.ETCD_LOCKS.bytes() / 3 * 2);
-    private static final Semaphore OTHER_BYTES =
-            new Semaphore((int) HeapBudget.ETCD_LOCKS.bytes() / 3);
+    private static final RecipeMemory WAITING_BYTES =
+            new RecipeMemory(HeapBudget.ETCD_LOCKS.bytes() / 3 * 2);
+    private static final RecipeMemory OTHER_BYTES =
+            new RecipeMemory(HeapBudget.ETCD_LOCKS.bytes() / 3);
 
     private final EtcdKvService kv;
     private final EtcdLeaseService leases;
     private final EtcdWatchDispatcher watches;
-    private final Semaphore waitingBytes;
+    private final RecipeMemory waitingBytes;
 
     /** Separate, so that waiters cannot keep a holder from releasing its lock. */
-    private final Semaphore otherBytes;
+    private final RecipeMemory otherBytes;
 
     private final Set<RecipeCall> calls = ConcurrentHashMap.newKeySet();
     private volatile boolean closed;
@@ -54,8 +53,8 @@ public final class RecipeRunner implements AutoCloseable {
             EtcdKvService kv,
             EtcdLeaseService leases,
             EtcdWatchDispatcher watches,
-            Semaphore waitingBytes,
-            Semaphore otherBytes) {
+            RecipeMemory waitingBytes,
+            RecipeMemory otherBytes) {
         this.kv = kv;
         this.leases = leases;
         this.watches = watches;
@@ -75,7 +74,7 @@ public final class RecipeRunner implements AutoCloseable {
     }
 
     private <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(
-            Semaphore memory, BiFunction<Q, RecipeCall, R> method) {
+            RecipeMemory memory, BiFunction<Q, RecipeCall, R> method) {
         return named(name ->
                 ServerCalls.asyncUnaryCall((request, observer) ->
                         start(
@@ -122,7 +121,7 @@ public final class RecipeRunner implements AutoCloseable {
 
     private void start(
             String logName,
-            Semaphore memory,
+            RecipeMemory memory,
             MessageLite request,
             StreamObserver<?> observer,
             Consumer<RecipeCall> body) {

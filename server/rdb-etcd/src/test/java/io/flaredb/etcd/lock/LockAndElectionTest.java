@@ -32,13 +32,13 @@ import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Future;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterAll;
@@ -122,8 +122,8 @@ class LockAndElectionTest {
                                 new EtcdKvService(client, binder),
                                 new EtcdLeaseService(client, binder),
                                 watches,
-                                new Semaphore(5_000),
-                                new Semaphore(10_000));
+                                new RecipeMemory(5_000),
+                                new RecipeMemory(10_000));
                 var server =
                         RpcServer.start(
                                 ANY_PORT,
@@ -154,6 +154,15 @@ class LockAndElectionTest {
                     .hasMessageContaining("too many requests");
             channel.shutdownNow();
         }
+    }
+
+    @Test
+    void oneUserLeavesMemoryForTheCallsOfOthers() {
+        RecipeMemory memory = new RecipeMemory(100);
+
+        assertThat(memory.tryReserve(CallerIdentity.user("a"), 75)).isTrue();
+        assertThat(memory.tryReserve(CallerIdentity.user("a"), 1)).isFalse();
+        assertThat(memory.tryReserve(CallerIdentity.user("b"), 25)).isTrue();
     }
 
     @Test

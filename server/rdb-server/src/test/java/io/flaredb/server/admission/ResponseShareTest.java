@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.rpc.auth.CallerIdentity;
 import org.junit.jupiter.api.Test;
 
-class ResponseMemoryBudgetTest {
+class ResponseShareTest {
     @Test
     void userWhoDoesNotReadLeavesAQuarterForTheOthers() {
         var budget = new ResponseMemoryBudget(100);
