@@ -107,7 +107,7 @@ fuzz() {
         "${java[@]}" "-Dflaredb.fuzz.data=$data/$target" -Dflaredb.fuzz.corpus=corpus \
             com.code_intelligence.jazzer.Jazzer --target_class=$entry_point "--target_args=$target" \
             '--instrumentation_includes=io.flaredb.**' \
-            '--instrumentation_excludes=io.flaredb.fuzz.**:io.flaredb.proto.**' \
+            '--instrumentation_excludes=io.flaredb.fuzz.**:io.flaredb.proto.**:io.flaredb.etcd.proto.**' \
             --custom_hook_includes=$entry_point \
             "--disabled_hooks=$sanitizers" --keep_going=0 "--reproducer_path=$data" \
             -artifact_prefix=findings/ "-max_total_time=$left" -max_len=65536 -timeout=90 \

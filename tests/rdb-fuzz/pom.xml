@@ -24,6 +24,11 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-etcd</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-pd</artifactId>
       <scope>test</scope>
     </dependency>

@@ -56,15 +56,17 @@ class CorpusReplayTest {
     /** A target covers all methods of its service, so only a new service needs a new target. */
     @Test
     void everyGrpcServiceHasATarget() throws IOException {
-        Pattern declaration = Pattern.compile("(?m)^service (\\w+)");
-        List<String> services = new ArrayList<>();
-        for (Path file : list(MODULE.resolve("../../protocol/rdb-proto/src/main/protobuf"))) {
-            declaration
-                    .matcher(Files.readString(file))
-                    .results()
-                    .forEach(match -> services.add(match.group(1)));
-        }
-        assertThat(services)
+        assertThat(servicesOf("server/rdb-etcd"))
+                .containsExactlyInAnyOrder(
+                        "Auth",
+                        "Cluster",
+                        "Election",
+                        "KV",
+                        "Lease",
+                        "Lock",
+                        "Maintenance",
+                        "Watch");
+        assertThat(servicesOf("protocol/rdb-proto"))
                 .containsExactlyInAnyOrder(
                         "AddressProbe",
                         "Auth",
@@ -81,6 +83,18 @@ class CorpusReplayTest {
                         "PdRecovery",
                         "StoreCheckpoint",
                         "Tunnel");
+    }
+
+    private static List<String> servicesOf(String module) throws IOException {
+        Pattern declaration = Pattern.compile("(?m)^service (\\w+)");
+        List<String> services = new ArrayList<>();
+        for (Path file : list(MODULE.resolve("../../" + module + "/src/main/protobuf"))) {
+            declaration
+                    .matcher(Files.readString(file))
+                    .results()
+                    .forEach(match -> services.add(match.group(1)));
+        }
+        return services;
     }
 
     private static void replay(FuzzHarness harness, String name, byte[] input) {

@@ -1,5 +1,7 @@
 package io.flaredb.fuzz;
 
+import io.flaredb.client.internal.backups.BackupFilesTarget;
+import io.flaredb.fuzz.format.EtcdRestoreTarget;
 import io.flaredb.fuzz.format.PdLogEntryTarget;
 import io.flaredb.fuzz.format.RaftCommandTarget;
 import io.flaredb.fuzz.format.StoreRecordsTarget;
@@ -8,6 +10,8 @@ import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.fuzz.rpc.AddressProbeRpcTarget;
 import io.flaredb.fuzz.rpc.AuthRpcTarget;
 import io.flaredb.fuzz.rpc.ClusterInitRpcTarget;
+import io.flaredb.fuzz.rpc.EtcdRpcTarget;
+import io.flaredb.fuzz.rpc.JsonGatewayTarget;
 import io.flaredb.fuzz.rpc.KvRpcTarget;
 import io.flaredb.fuzz.rpc.PdMembershipRpcTarget;
 import io.flaredb.fuzz.rpc.PdRecoveryRpcTarget;
@@ -51,6 +55,8 @@ final class FuzzTargets {
         TARGETS.put("recovery-rpc", PdRecoveryRpcTarget::new);
         TARGETS.put("auth-rpc", AuthRpcTarget::new);
         TARGETS.put("policy-rpc", PolicyDistributionRpcTarget::new);
+        TARGETS.put("etcd-rpc", EtcdRpcTarget::new);
+        TARGETS.put("etcd-json", JsonGatewayTarget::new);
         TARGETS.put("raft-rpc", RaftRpcTarget::new);
         TARGETS.put("snapshot-stream", SnapshotStreamTarget::new);
         TARGETS.put("raft-command", RaftCommandTarget::new);
@@ -62,6 +68,8 @@ final class FuzzTargets {
         TARGETS.put("pd-log-entry", directory -> new PdLogEntryTarget());
         TARGETS.put("rocksdb-log", RocksLogTarget::new);
         TARGETS.put("wal", WalTarget::new);
+        TARGETS.put("backup-files", BackupFilesTarget::new);
+        TARGETS.put("etcd-restore", EtcdRestoreTarget::new);
     }
 
     private FuzzTargets() {}

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.DueWork;
@@ -15,10 +16,10 @@ import io.flaredb.etcd.proto.RenewedLeases;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -161,8 +162,14 @@ final class EtcdLeases {
     private void delete(List<ByteString> keys) {
         ChangePosition position = ChangePosition.after(update.state().getRevision());
         for (ByteString key : keys) {
-            update.writer()
-                    .delete(position, Objects.requireNonNull(update.reader().get(key, position)));
+            KeyVersion current = update.reader().get(key, position);
+            if (current == null) {
+                throw new DataCorruptionException(
+                        "the %s has lost a key of a lease"
+                                .formatted(update.reader().layout().namespace()),
+                        null);
+            }
+            update.writer().delete(position, current);
             update.state().setRevision(position.revision());
             position = position.next();
         }

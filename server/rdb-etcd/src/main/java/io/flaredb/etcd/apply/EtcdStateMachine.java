@@ -49,6 +49,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
     public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
         KeySpaceLayout layout = new KeySpaceLayout(namespace);
         try {
+            layout.checkRecord(key, value);
             if (layout.isState(key)) {
                 return Bytes.wrap(
                         MvccReader.parseState(value.unsafeArray()).toBuilder()
@@ -63,7 +64,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
                         : lease.withDeadline(MvccReader.NOT_STARTED).encode();
             }
             return value;
-        } catch (DataCorruptionException e) { // this must not stop the store
+        } catch (DataCorruptionException | IllegalArgumentException e) {
+            // This must not stop the store.
             throw new IllegalArgumentException(
                     "the backup has an invalid record of the " + namespace, e);
         }

@@ -1,10 +1,12 @@
 package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.Int64Value;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeyChangeOrBuilder;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -117,6 +119,44 @@ public record KeySpaceLayout(Namespace namespace) {
     /** Returns whether a storage key of this key space is {@link #state}. */
     public boolean isState(Bytes stored) {
         return stored.size() == tagIndex() + 1 && stored.unsafeArray()[tagIndex()] == STATE;
+    }
+
+    /**
+     * Checks a record from outside the store, as far as that is possible without the other records.
+     *
+     * @throws IllegalArgumentException if its key is unknown, or if it is an invalid change or
+     *     count
+     */
+    public void checkRecord(Bytes stored, Bytes value) {
+        int restBytes = stored.size() - tagIndex() - 1;
+        ByteString content = UnsafeByteOperations.unsafeWrap(value.unsafeArray());
+        boolean isValid =
+                restBytes >= 0
+                        && switch (stored.unsafeArray()[tagIndex()]) {
+                            case ATTACHMENT -> restBytes > Long.BYTES;
+                            case CHANGE -> {
+                                KeyChange change = Payloads.parse(KeyChange.parser(), content);
+                                yield isValid(change)
+                                        && stored.equals(change(ChangePosition.of(change)));
+                            }
+                            case HEAD -> isValid(Payloads.parse(KeyChange.parser(), content));
+                            case OWNER ->
+                                    Payloads.parse(Int64Value.parser(), content).getValue() > 0;
+                            case VALUE -> restBytes == Long.BYTES + Integer.BYTES;
+                            default -> isLease(stored) || isState(stored);
+                        };
+        if (!isValid) {
+            throw new IllegalArgumentException("the record does not match its key");
+        }
+    }
+
+    /** A link that does not lead into the past could make a search endless. */
+    private static boolean isValid(KeyChange change) {
+        ChangePosition position = ChangePosition.of(change);
+        return change.getValueSize() >= 0
+                && ChangePosition.previousOf(change).isBefore(position)
+                && new ChangePosition(change.getSkipRevision(), change.getSkipOrdinal())
+                        .isBefore(position);
     }
 
     public long idOfLease(Bytes lease) {

@@ -1,19 +1,51 @@
 package io.flaredb.fuzz.rpc;
 
+import com.google.protobuf.DynamicMessage;
 import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.Message;
+import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CommandError;
+import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.rpc.ByteStrings;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 
 /** Fuzzes the key-value service, {@code kvrpc.proto}. */
 public final class KvRpcTarget extends StoreRpcTarget {
     public KvRpcTarget(Path directory) {
         super(FlareKvGrpc.getServiceDescriptor(), directory);
+    }
+
+    /** Adds one of each request that an etcd port sends to the leader of its key space. */
+    @Override
+    List<Message> samples(MethodDescriptor<?, ?> method) {
+        List<Message> samples = new ArrayList<>(super.samples(method));
+        if (method == FlareKvGrpc.getExtensionScanMethod()
+                || method == FlareKvGrpc.getExtensionWriteMethod()) {
+            var request =
+                    ExtensionRequest.newBuilder()
+                            .mergeFrom(samples.getFirst())
+                            .clearRequestId()
+                            .setKey(ByteStrings.toProto(EtcdServer.namespaceOf("a").prefix()));
+            for (var field : KeySpaceRequest.getDescriptor().getOneofs().getFirst().getFields()) {
+                Object sample = SampleRequests.samples(field, EtcdRpcTarget.VALUES).getFirst();
+                samples.add(
+                        request.setPayload(
+                                        DynamicMessage.newBuilder(field.getContainingType())
+                                                .setField(field, sample)
+                                                .build()
+                                                .toByteString())
+                                .build());
+            }
+        }
+        return samples;
     }
 
     @Override

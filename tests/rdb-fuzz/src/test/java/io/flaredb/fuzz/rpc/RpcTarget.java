@@ -28,7 +28,7 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Sends raw bytes to every method of one gRPC service, through the real transport, decoder,
+ * Sends raw bytes to every method of some gRPC services, through the real transport, decoder,
  * validation and handler. The call must end with a documented status before its deadline, and the
  * server must still serve afterwards.
  *
@@ -63,8 +63,19 @@ abstract class RpcTarget implements FuzzTarget {
     private boolean intact;
 
     RpcTarget(ServiceDescriptor service, Path directory) {
+        this(List.of(service), directory);
+    }
+
+    RpcTarget(List<ServiceDescriptor> services, Path directory) {
         this.directory = directory.resolve("server");
-        this.methods = List.copyOf(service.getMethods());
+        this.methods =
+                services.stream()
+                        .<MethodDescriptor<?, ?>>flatMap(each -> each.getMethods().stream())
+                        .toList();
+    }
+
+    List<MethodDescriptor<?, ?>> methods() {
+        return methods;
     }
 
     /** Starts the server in a new directory and returns its address. */

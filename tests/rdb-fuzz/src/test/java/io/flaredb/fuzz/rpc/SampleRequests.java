@@ -22,7 +22,7 @@ final class SampleRequests {
     /**
      * Returns requests in which every field is set, and every alternative of a oneof occurs.
      *
-     * @param values the values of specific fields, by field name
+     * @param values the values of specific fields, by field name; a recursive field needs one
      */
     static List<Message> of(MethodDescriptor<?, ?> method, Map<String, Object> values) {
         var schema =
@@ -51,7 +51,7 @@ final class SampleRequests {
         return message.setField(field, field.isRepeated() ? List.of(value) : value);
     }
 
-    private static List<?> samples(FieldDescriptor field, Map<String, Object> values) {
+    static List<?> samples(FieldDescriptor field, Map<String, Object> values) {
         Object value = values.get(field.getName());
         if (value != null) {
             return List.of(value);

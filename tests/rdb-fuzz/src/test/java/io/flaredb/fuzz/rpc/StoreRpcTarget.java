@@ -40,6 +40,15 @@ abstract class StoreRpcTarget extends RpcTarget {
         super(service, directory);
     }
 
+    StoreRpcTarget(List<ServiceDescriptor> services, Path directory) {
+        super(services, directory);
+    }
+
+    /** Returns the address of the services. */
+    HostAndPort serve(StoreServer started) {
+        return started.address();
+    }
+
     @Override
     HostAndPort start(Path dataDirectory) {
         pd = startPlacementDriver(dataDirectory.resolve("pd"));
@@ -50,9 +59,10 @@ abstract class StoreRpcTarget extends RpcTarget {
                         List.of(pd.address()),
                         StoreOptions.defaults().withStorage(STORAGE),
                         FuzzHarness::report);
+        HostAndPort address = serve(store);
         replicas = currentReplicas();
         region = replicas.getFirst().descriptor();
-        return store.address();
+        return address;
     }
 
     @Override

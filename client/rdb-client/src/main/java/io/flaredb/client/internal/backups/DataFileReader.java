@@ -7,6 +7,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.proto.backup.BackupRecord;
+import io.flaredb.proto.kv.BackupEntry;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -25,6 +26,7 @@ final class DataFileReader implements AutoCloseable {
     private final StoredBackup backup;
     private final CRC32C crc = new CRC32C();
     private int index = -1;
+    private @Nullable BackupEntry previous;
     private InputStream file = InputStream.nullInputStream();
     private CodedInputStream records = CodedInputStream.newInstance(new byte[0]);
 
@@ -45,8 +47,14 @@ final class DataFileReader implements AutoCloseable {
                 openNextFile();
             }
             records.resetSizeCounter();
-            return records.readMessage(
-                    BackupRecord.parser(), ExtensionRegistryLite.getEmptyRegistry());
+            BackupRecord record =
+                    records.readMessage(
+                            BackupRecord.parser(), ExtensionRegistryLite.getEmptyRegistry());
+            if (previous != null && ChainReader.ORDER.compare(previous, record.getEntry()) >= 0) {
+                throw corrupt("its records are not in key order");
+            }
+            previous = record.getEntry();
+            return record;
         } catch (InvalidProtocolBufferException e) {
             throw corrupt("a record cannot be parsed");
         } catch (IOException e) {

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.backups;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.proto.backup.BackupManifest;
 import java.nio.ByteBuffer;
@@ -44,7 +45,13 @@ final class ManifestCodec {
                             .formatted(file, format, FORMAT));
         }
         try {
-            return BackupManifest.parseFrom(in.limit(end));
+            BackupManifest manifest = BackupManifest.parseFrom(in.limit(end));
+            Path unusedBase = file.resolveSibling(manifest.getBasePath());
+            manifest.getNamespacesList()
+                    .forEach(each -> Namespace.of(each.getType(), each.getName()));
+            return manifest;
+        } catch (IllegalArgumentException e) {
+            throw BackupErrors.corrupt(file, "it has an invalid base path or key space name");
         } catch (InvalidProtocolBufferException e) {
             throw BackupErrors.corrupt(file, "it cannot be parsed");
         }
