@@ -95,6 +95,20 @@ class HostileClientTest {
     }
 
     @Test
+    void unreadResponsesOfAnyMethodAreBounded() throws Exception {
+        start();
+        RawHttp2Client client = connect(); // never extends its window
+        String stream = GatedService.STREAM.getFullMethodName();
+
+        repeat(
+                client,
+                100,
+                () -> client.frame(RawHttp2Client.DATA, 0, client.call(stream), new byte[5_000]));
+
+        await().until(() -> !client.sync());
+    }
+
+    @Test
     void cancelledCallsReturnTheirMemory() throws Exception {
         start();
         RawHttp2Client client = connect();

@@ -60,7 +60,8 @@ final class Http2Guard {
     Http2Guard(
             ChannelHandlerContext context,
             FairMemoryPool anonymousPool,
-            FairMemoryPool rejectedPool) {
+            FairMemoryPool rejectedPool,
+            FairMemoryPool unsentPool) {
         this.context = context;
         this.anonymousPool = anonymousPool;
         this.rejectedPool = rejectedPool;
@@ -70,6 +71,9 @@ final class Http2Guard {
         grpc = http2.decoder().frameListener();
         http2.decoder().frameListener(new FrameObserver());
         http2.connection().addListener(new StreamLifecycle());
+        context.pipeline()
+                .addAfter(
+                        context.name(), null, new UnsentDataLimiter(unsentPool, () -> lastCaller));
     }
 
     /** Charges the call that gRPC is starting. Returns null if there is no memory for it. */

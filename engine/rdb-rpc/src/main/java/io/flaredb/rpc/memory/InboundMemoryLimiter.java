@@ -51,8 +51,9 @@ public final class InboundMemoryLimiter {
     private final FairMemoryPool rejectedCalls;
     private final FairMemoryPool clientMessages;
     private final FairMemoryPool peerMessages;
+    private final FairMemoryPool unsentData;
 
-    /** Replaces all other pools for callers without credentials. */
+    /** Replaces the pools for calls and messages for callers without credentials. */
     private final FairMemoryPool anonymous;
 
     private final Set<String> peerMethods = ConcurrentHashMap.newKeySet();
@@ -72,6 +73,7 @@ public final class InboundMemoryLimiter {
         this.rejectedCalls = new FairMemoryPool(clientBytes / 2, nanoClock);
         this.clientMessages = new FairMemoryPool(clientBytes, nanoClock);
         this.peerMessages = new FairMemoryPool(HeapBudget.PEER_MESSAGES.bytes(), nanoClock);
+        this.unsentData = new FairMemoryPool(6 * clientBytes, nanoClock);
         this.anonymous = new FairMemoryPool(clientBytes / 4, nanoClock);
         this.maxMessageBytes = maxMessageBytes;
         this.authenticates = authenticates;
@@ -89,19 +91,12 @@ public final class InboundMemoryLimiter {
                     @Override
                     public Attributes transportReady(Attributes transport) {
                         Channel channel = channels.apply(transport);
-                        return channel == null
-                                ? transport
-                                : transport.toBuilder()
-                                        .set(
-                                                GUARD,
-                                                new Http2Guard(
-                                                        channel.pipeline()
-                                                                .context(
-                                                                        Http2ConnectionHandler
-                                                                                .class),
-                                                        anonymous,
-                                                        rejectedCalls))
-                                        .build();
+                        if (channel == null) {
+                            return transport;
+                        }
+                        var http2 = channel.pipeline().context(Http2ConnectionHandler.class);
+                        var guard = new Http2Guard(http2, anonymous, rejectedCalls, unsentData);
+                        return transport.toBuilder().set(GUARD, guard).build();
                     }
                 });
         port.addStreamTracerFactory(
