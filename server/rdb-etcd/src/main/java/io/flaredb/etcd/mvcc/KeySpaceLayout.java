@@ -126,22 +126,23 @@ public record KeySpaceLayout(Namespace namespace) {
      *
      * @throws IllegalArgumentException if its key is unknown, or if it is an invalid change or
      *     count
+     * @throws io.flaredb.storage.DataCorruptionException if its value cannot be parsed
      */
     public void checkRecord(Bytes stored, Bytes value) {
         int restBytes = stored.size() - tagIndex() - 1;
-        ByteString content = UnsafeByteOperations.unsafeWrap(value.unsafeArray());
+        byte[] content = value.unsafeArray();
         boolean isValid =
                 restBytes >= 0
                         && switch (stored.unsafeArray()[tagIndex()]) {
                             case ATTACHMENT -> restBytes > Long.BYTES;
                             case CHANGE -> {
-                                KeyChange change = Payloads.parse(KeyChange.parser(), content);
+                                KeyChange change = MvccReader.parse(KeyChange.parser(), content);
                                 yield isValid(change)
                                         && stored.equals(change(ChangePosition.of(change)));
                             }
-                            case HEAD -> isValid(Payloads.parse(KeyChange.parser(), content));
+                            case HEAD -> isValid(MvccReader.parse(KeyChange.parser(), content));
                             case OWNER ->
-                                    Payloads.parse(Int64Value.parser(), content).getValue() > 0;
+                                    MvccReader.parse(Int64Value.parser(), content).getValue() > 0;
                             case VALUE -> restBytes == Long.BYTES + Integer.BYTES;
                             default -> isLease(stored) || isState(stored);
                         };

@@ -276,7 +276,7 @@ public final class MvccReader {
         return parse(KeySpaceState.parser(), stored);
     }
 
-    private static <M> M parse(Parser<M> parser, byte[] stored) {
+    static <M> M parse(Parser<M> parser, byte[] stored) {
         try {
             return parser.parseFrom(stored); // copies, so that one field does not retain the others
         } catch (InvalidProtocolBufferException e) {
