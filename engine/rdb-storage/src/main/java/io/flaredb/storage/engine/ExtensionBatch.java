@@ -16,19 +16,25 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The changes of a {@link StorageBatch} to the entries of extensions. Reads include these changes.
- * Keys and values have no size limit here, and a visitor must not write.
+ * Keys and values have no size limit here, and a visitor must not write or scan.
  */
 public final class ExtensionBatch implements ExtensionReader {
     /** The approximate heap size of a change, in addition to its key and value. */
     private static final int CHANGE_OVERHEAD_BYTES = 128;
+
+    private static final int SCAN_CACHE_BYTES = 8 << 20;
 
     private final ExtensionReader committed;
     private final NavigableMap<Bytes, Mutation> changes = new TreeMap<>();
     private final KeyRangeSet deleted = new KeyRangeSet();
     private long sizeBytes;
 
-    ExtensionBatch(ExtensionReader committed) {
+    private ExtensionBatch(ExtensionReader committed) {
         this.committed = committed;
+    }
+
+    static ExtensionBatch over(ExtensionReader committed) {
+        return new ExtensionBatch(new ScanCache(committed, SCAN_CACHE_BYTES));
     }
 
     /** Writes an entry. The caller must not modify {@code value} afterwards. */

@@ -72,7 +72,7 @@ public final class StorageBatch implements AutoCloseable {
         this.appliedIndex = committedState.appliedIndex();
         this.bounds = committedState.bounds();
         this.cas = new CasEvaluator(engine.reader(), committedState);
-        this.extensions = new ExtensionBatch(engine.extensions());
+        this.extensions = ExtensionBatch.over(engine.extensions());
     }
 
     /**

@@ -9,6 +9,7 @@ import org.rocksdb.Cache;
 import org.rocksdb.ColumnFamilyOptions;
 import org.rocksdb.CompressionType;
 import org.rocksdb.DBOptions;
+import org.rocksdb.IndexType;
 import org.rocksdb.LRUCache;
 import org.rocksdb.RocksDB;
 import org.rocksdb.WALRecoveryMode;
@@ -191,6 +192,12 @@ public final class RocksOptionsFactory implements AutoCloseable {
                                 .setCacheIndexAndFilterBlocks(true)
                                 .setCacheIndexAndFilterBlocksWithHighPriority(true)
                                 .setPinL0FilterAndIndexBlocksInCache(true)
+                                // Long keys with a common prefix make an index as large as its
+                                // data. In one
+                                // block, it would not fit the cache, and every lookup would read
+                                // all of it.
+                                .setIndexType(IndexType.kTwoLevelIndexSearch)
+                                .setMetadataBlockSize(64 * KIB)
                                 .setFilterPolicy(bloomFilter)
                                 .setOptimizeFiltersForMemory(true)
                                 .setBlockSize(4 * KIB));

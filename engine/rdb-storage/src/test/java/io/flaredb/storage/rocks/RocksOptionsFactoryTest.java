@@ -19,6 +19,7 @@ import org.rocksdb.ColumnFamilyDescriptor;
 import org.rocksdb.ColumnFamilyHandle;
 import org.rocksdb.FlushOptions;
 import org.rocksdb.MutableColumnFamilyOptions;
+import org.rocksdb.PerfLevel;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteOptions;
@@ -76,6 +77,27 @@ class RocksOptionsFactoryTest {
             await("compaction of the tombstones")
                     .atMost(Duration.ofSeconds(60))
                     .until(() -> rocks.getLongProperty(raw, "rocksdb.live-sst-files-size") == 0);
+        }
+    }
+
+    @Test
+    void lookupDoesNotReadAnIndexThatExceedsTheCache() throws Exception {
+        try (TestDatabase db = new TestDatabase(new StorageOptions(1 << 20, 32 << 20, 1 << 20))) {
+            for (int i = 0; i < 3_000; i++) {
+                db.rocks.put(
+                        db.raw, ByteBuffer.allocate(4_096).putInt(4_092, i).array(), new byte[1]);
+            }
+            for (int i = 0; i < 2; i++) { // a file that is only moved keeps its index pinned
+                db.rocks.put(db.raw, key(1), new byte[1]);
+                db.rocks.compactRange(db.raw);
+            }
+            db.rocks.setPerfLevel(PerfLevel.ENABLE_COUNT);
+            db.rocks.getPerfContext().reset();
+
+            assertThat(db.rocks.get(db.raw, key(1))).hasSize(1);
+
+            assertThat(db.rocks.getPerfContext().getBlockReadByte())
+                    .isLessThan(16 << 10); // compressed
         }
     }
 

@@ -35,7 +35,7 @@ final class EntryAllowance {
     private long usedBytes;
 
     /**
-     * @param memory is told the memory of large changes
+     * @param memory receives the memory of large changes
      */
     EntryAllowance(ApplyLimits limits, LongConsumer memory) {
         this.limits = limits;

@@ -12,23 +12,18 @@ import org.jspecify.annotations.Nullable;
  */
 record MeteredReader(ExtensionReader storage, LongConsumer costBytes) implements ExtensionReader {
     private static final int ENTRY_BYTES = 192;
-    private static final int GET_BYTES = 1 << 10;
-
-    /**
-     * High, because a scan also skips RocksDB's tombstones, whose number differs between replicas.
-     */
-    private static final int SCAN_BYTES = 128 << 10;
+    private static final int SEEK_BYTES = 1 << 10;
 
     @Override
     public byte @Nullable [] get(Bytes key) {
         byte[] value = storage.get(key);
-        costBytes.accept(GET_BYTES + key.size() + (value == null ? 0L : value.length));
+        costBytes.accept(SEEK_BYTES + key.size() + (value == null ? 0L : value.length));
         return value;
     }
 
     @Override
     public void scan(KeyRange range, Visitor visitor) {
-        costBytes.accept(SCAN_BYTES);
+        costBytes.accept(SEEK_BYTES);
         storage.scan(
                 range,
                 (key, value) -> {

@@ -13,9 +13,12 @@ import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reads a range in pages at one revision, and joins them into one response. Thread-safe.
@@ -33,6 +36,8 @@ final class RangeAssembler {
     /** No budget counts a request while it waits here. */
     private static final int MAX_WAITING_REQUEST_BYTES = 2_048;
 
+    private static final Duration MAX_SEND_WAIT = Duration.ofSeconds(1);
+
     private static final class MemoryInUseException extends RuntimeException {
         private static final long serialVersionUID = 1;
         final long neededBytes;
@@ -40,6 +45,27 @@ final class RangeAssembler {
         MemoryInUseException(long neededBytes) {
             super(null, null, false, false);
             this.neededBytes = neededBytes;
+        }
+    }
+
+    /**
+     * The context of a page that a reservation covers, and that therefore need not wait for the
+     * transport.
+     */
+    private record PageContext(RequestContext call) implements RequestContext {
+        @Override
+        public CallerIdentity caller() {
+            return call.caller();
+        }
+
+        @Override
+        public boolean isCancelled() {
+            return call.isCancelled();
+        }
+
+        @Override
+        public @Nullable Duration remainingTime() {
+            return call.remainingTime();
         }
     }
 
@@ -88,7 +114,10 @@ final class RangeAssembler {
                     long wantedBytes = Math.min(2 * inUse.neededBytes, memory.maxBytes());
                     boolean mayWait = request.getSerializedSize() <= MAX_WAITING_REQUEST_BYTES;
                     return Futures.poll(() ->
-                                    !mayWait || deadline.isExpired() || held.tryAdd(wantedBytes))
+                                    !mayWait
+                                            || deadline.isExpired()
+                                            || (context.hasResponseCapacity()
+                                                    && held.tryAdd(wantedBytes)))
                             .thenCompose(_ -> {
                                 if (held.sizeBytes() == 0) {
                                     throw EtcdException.limitExceeded(
@@ -115,7 +144,7 @@ final class RangeAssembler {
                         .setRange(request)
                         .setOmitCount(knownCount != null)
                         .build();
-        return keySpace.execute(first, context)
+        return keySpace.execute(first, held.sizeBytes() == 0 ? context : new PageContext(context))
                 .thenCompose(page -> {
                     RangeResponse.Builder response =
                             page.getRange().toBuilder()
@@ -161,7 +190,7 @@ final class RangeAssembler {
 
         private CompletableFuture<RangeResponse> continueAfter(KeySpaceResponse page) {
             if (page.getResumeKey().isEmpty()) {
-                return CompletableFuture.completedFuture(finish());
+                return finishWhenSendable();
             }
             hold(page.getSerializedSize() + ENTRY_OVERHEAD_BYTES * page.getRange().getKvsCount());
             RangeRequest.Builder rest =
@@ -176,11 +205,27 @@ final class RangeAssembler {
                             .setOmitCount(true)
                             .setNextPage(true)
                             .build();
-            return keySpace.execute(next, context)
+            return keySpace.execute(next, new PageContext(context))
                     .thenCompose(following -> {
                         response.addAllKvs(following.getRange().getKvsList())
                                 .setMore(following.getRange().getMore());
                         return continueAfter(following);
+                    });
+        }
+
+        /** Waits only briefly, so that a client that does not read cannot keep the memory. */
+        private CompletableFuture<RangeResponse> finishWhenSendable() {
+            if (held.sizeBytes() == 0 || context.hasResponseCapacity()) {
+                return CompletableFuture.completedFuture(finish());
+            }
+            Deadline wait = Deadline.after(MAX_SEND_WAIT, context::isCancelled);
+            return Futures.poll(() -> context.hasResponseCapacity() || wait.isExpired())
+                    .thenApply(_ -> {
+                        if (wait.isExpired()) {
+                            held.close();
+                            throw new MemoryInUseException(heldBytes / 2 + 1);
+                        }
+                        return finish();
                     });
         }
 

@@ -45,6 +45,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionVariable;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -60,7 +61,7 @@ class EtcdStateMachineTest {
     private static final KeySpaceLayout LAYOUT =
             new KeySpaceLayout(Namespace.of(KeySpaceLayout.TYPE, "test"));
 
-    /** Allows three deleted keys, two scans with a few keys, and two changes per sweep step. */
+    /** Allows three deleted keys, 300 KB of reads, and two changes per sweep step. */
     private static final ApplyLimits TINY =
             new ApplyLimits(
                     3 * TxnRunner.costOfDeleting(ByteString.copyFromUtf8("a")),
@@ -74,6 +75,7 @@ class EtcdStateMachineTest {
                     2);
 
     private StorageEngine engine;
+    private ApplyLimits limits = TINY;
     private long index;
     private long timeMillis = 1;
 
@@ -235,6 +237,21 @@ class EtcdStateMachineTest {
     }
 
     @Test
+    void fullEntryOfSmallRangeDeletionsHasNoExpensiveWrite() {
+        limits = ApplyLimits.DEFAULT;
+        var txn = TxnRequest.newBuilder();
+        for (int i = 0; i < 8; i++) {
+            txn.addSuccessBuilder().setRequestDeleteRange(delete(i + "/", i + "0"));
+        }
+
+        assertThat(
+                        applyEntry(
+                                Collections.nCopies(512, request().setTxn(txn))
+                                        .toArray(KeySpaceRequest.Builder[]::new)))
+                .allMatch(KeySpaceResponse::hasTxn);
+    }
+
+    @Test
     void valuesThatPutsKeepCountAgainstTheLimit() {
         apply(request().setPut(put("a", "v".repeat(1_000))));
 
@@ -307,7 +324,7 @@ class EtcdStateMachineTest {
 
     @Test
     void rejectsComparisonsThatReadTooManyBytes() {
-        putKeys(0, "a".repeat(50_000));
+        putKeys(0, "a".repeat(200_000));
         var all =
                 Compare.newBuilder()
                         .setKey(ByteString.copyFromUtf8("a"))
@@ -449,7 +466,7 @@ class EtcdStateMachineTest {
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
             batch.advanceTo(++index);
             batch.raise(RegionVariable.REGION_TIME, timeMillis);
-            var executor = new EtcdStateMachine(TINY).newExecutor(batch);
+            var executor = new EtcdStateMachine(limits).newExecutor(batch);
             List<KeySpaceResponse> responses = new ArrayList<>();
             for (KeySpaceRequest.Builder request : requests) {
                 Bytes payload = Bytes.wrap(request.build().toByteArray());

@@ -44,10 +44,12 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AuditLog;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.Channel;
@@ -71,6 +73,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
@@ -319,6 +322,33 @@ class EtcdAccessTest {
                         new RangeAssembler(client, new LargeRequestMemory(1_000)).read(all, context)
                                 ::join)
                 .hasMessageContaining("more than 1000 bytes");
+
+        // A client that stops reading loses its memory, and is served when it continues.
+        AtomicBoolean hasStalled = new AtomicBoolean();
+        AtomicBoolean hasResumed = new AtomicBoolean();
+        var stalling =
+                new RequestContext() {
+                    @Override
+                    public CallerIdentity caller() {
+                        return CallerIdentity.NODE;
+                    }
+
+                    @Override
+                    public Duration remainingTime() {
+                        return Duration.ofMinutes(1);
+                    }
+
+                    @Override
+                    public boolean hasResponseCapacity() {
+                        hasStalled.compareAndSet(false, memory.usedBytes() > 0);
+                        return !hasStalled.get() || hasResumed.get();
+                    }
+                };
+        var stalled = new RangeAssembler(client, memory).read(all, stalling);
+        await().atMost(Duration.ofSeconds(30))
+                .until(() -> hasStalled.get() && memory.usedBytes() == 0);
+        hasResumed.set(true);
+        assertThat(stalled.join().getKvsCount()).isEqualTo(5);
     }
 
     @Test

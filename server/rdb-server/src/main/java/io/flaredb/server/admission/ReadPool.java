@@ -31,6 +31,11 @@ public final class ReadPool implements AutoCloseable {
     /** About 50 ms of work. */
     static final long EXPENSIVE_BYTES = 16 << 20;
 
+    /** Detects the work that a read cannot report, such as skipping tombstones. */
+    private static final long EXPENSIVE_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+
+    private static final int REPORTS_PER_CLOCK_READ = 8;
+
     /** Stops an expensive read that must wait. The pool catches it. */
     public static final class PostponedException extends RuntimeException {
         private static final long serialVersionUID = 1;
@@ -131,6 +136,8 @@ public final class ReadPool implements AutoCloseable {
         final int requestBytes;
         final Consumer<ReadProgress> read;
         long workBytes;
+        long startNanos;
+        int reports;
         boolean isExpensive;
 
         Task(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
@@ -151,6 +158,7 @@ public final class ReadPool implements AutoCloseable {
         }
 
         void run() {
+            startNanos = System.nanoTime();
             try {
                 read.accept(this);
             } catch (PostponedException _) {
@@ -173,6 +181,10 @@ public final class ReadPool implements AutoCloseable {
         public void advance(long bytes) {
             if (!isExpensive) {
                 workBytes += bytes;
+                if (++reports % REPORTS_PER_CLOCK_READ == 0
+                        && System.nanoTime() - startNanos > EXPENSIVE_NANOS) {
+                    workBytes = EXPENSIVE_BYTES;
+                }
                 if (workBytes >= EXPENSIVE_BYTES) {
                     becomeExpensive();
                 }
