@@ -82,7 +82,7 @@ class RocksOptionsFactoryTest {
 
     @Test
     void lookupDoesNotReadAnIndexThatExceedsTheCache() throws Exception {
-        try (TestDatabase db = new TestDatabase(new StorageOptions(1 << 20, 32 << 20, 1 << 20))) {
+        try (TestDatabase db = new TestDatabase(new StorageOptions(1 << 20, 1 << 20, 32 << 20))) {
             for (int i = 0; i < 3_000; i++) {
                 db.rocks.put(
                         db.raw, ByteBuffer.allocate(4_096).putInt(4_092, i).array(), new byte[1]);

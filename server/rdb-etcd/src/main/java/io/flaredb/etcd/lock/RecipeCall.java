@@ -18,6 +18,7 @@ import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
+import io.grpc.Context;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -62,8 +63,14 @@ final class RecipeCall {
         this.leases = leases;
         this.watches = watches;
         this.memory = memory;
-        this.context = new CompositeCall(caller, logName, () -> false);
-        this.readContext = new CompositeCall(caller, logName, () -> abortStatus.get() != null);
+        this.context =
+                new CompositeCall(caller, logName, Context.current().getDeadline(), () -> false);
+        this.readContext =
+                new CompositeCall(
+                        caller,
+                        logName,
+                        Context.current().getDeadline(),
+                        () -> abortStatus.get() != null);
     }
 
     /** Reserves the memory of the call itself. Call it first. */
