@@ -31,10 +31,10 @@ final class Burst implements AutoCloseable {
         NEVER_READS(Duration.ofSeconds(1)),
         ABANDONS(Duration.ofMillis(100));
 
-        private final Duration patience;
+        private final Duration timeout;
 
-        Caller(Duration patience) {
-            this.patience = patience;
+        Caller(Duration timeout) {
+            this.timeout = timeout;
         }
     }
 
@@ -100,7 +100,7 @@ final class Burst implements AutoCloseable {
     Map<String, Long> awaitOutcomes() {
         outcomes.forEach(each ->
                 each.completeOnTimeout(
-                        "unfinished", caller.patience.toMillis(), TimeUnit.MILLISECONDS));
+                        "unfinished", caller.timeout.toMillis(), TimeUnit.MILLISECONDS));
         Map<String, Long> counts =
                 outcomes.stream()
                         .map(each ->
