@@ -2,6 +2,8 @@ package io.flaredb.etcd.request;
 
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.KeyVersion;
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.proto.AlarmResponse;
 import io.flaredb.etcd.proto.AlarmType;
@@ -34,10 +36,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
         return reads.snapshotRead(
                 Permissions.NONE,
                 (reader, state, region, _) -> {
-                    long sizeBytes =
-                            engine.rangeEstimator()
-                                    .estimate(reader.layout().namespace().range(), EXACT_SIZE_BYTES)
-                                    .bytes();
+                    long sizeBytes = sizeOf(reader);
                     GroupState group = region.state();
                     RaftPeer leader = group.leader();
                     long appliedIndex = engine.appliedIndex(region.id());
@@ -58,6 +57,24 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                     }
                     return KeySpaceResponse.newBuilder().setStatus(status);
                 });
+    }
+
+    /** RocksDB's estimate reads no entries, but it is coarse for a small range. */
+    private long sizeOf(MvccReader reader) {
+        long[] sizeBytes = {0};
+        reader.scanChanges(
+                ChangePosition.startOf(0),
+                ChangePosition.startOf(Long.MAX_VALUE),
+                change -> {
+                    sizeBytes[0] += new KeyVersion(change.getKey(), change).sizeBytes(true);
+                    return sizeBytes[0] <= EXACT_SIZE_BYTES;
+                });
+        return sizeBytes[0] <= EXACT_SIZE_BYTES
+                ? sizeBytes[0]
+                : Math.max(
+                        sizeBytes[0],
+                        engine.replicas()
+                                .approximateSizeBytes(reader.layout().namespace().range()));
     }
 
     ExtensionOperation alarms() {

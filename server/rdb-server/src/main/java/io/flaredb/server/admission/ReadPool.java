@@ -20,10 +20,10 @@ import org.slf4j.LoggerFactory;
  * A bounded thread pool for reads that may block on the disk. It uses daemon threads so that an
  * embedded store does not prevent JVM exit.
  *
- * <p>Clients are served in round-robin order. A client is a user, or else a connection. A read
- * becomes <i>expensive</i> once it has reported {@link #EXPENSIVE_BYTES}. Expensive reads may
- * occupy half of the threads, and those of one client a quarter. Any further one is stopped, and
- * starts again in its turn. Thread-safe.
+ * <p>Clients are served in round-robin order. A client is a user, or else a connection. A user may
+ * occupy three quarters of the threads. A read becomes <i>expensive</i> once it has reported {@link
+ * #EXPENSIVE_BYTES}. Expensive reads may occupy half of the threads, and those of one client a
+ * quarter. Any further one is stopped, and starts again in its turn. Thread-safe.
  */
 public final class ReadPool implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(ReadPool.class);
@@ -54,6 +54,9 @@ public final class ReadPool implements AutoCloseable {
     private final FairQueue<Task> ready = new FairQueue<>();
     private final FairQueue<Task> postponed = new FairQueue<>();
     private final Multiset<Object> runningExpensive = HashMultiset.create();
+    private final Multiset<String> runningUsers = HashMultiset.create();
+    private int unassigned; // the ready reads whose call has returned without a read
+    private long endedRuns;
 
     public ReadPool(ReadLimits limits) {
         this.limits = limits;
@@ -101,22 +104,42 @@ public final class ReadPool implements AutoCloseable {
     }
 
     private void runNext() {
-        Task task;
-        synchronized (this) {
-            task = ready.poll(_ -> true);
-        }
-        while (task != null) {
+        for (Task task = takeFirst(); task != null; task = takeAfter(task)) {
             task.run();
-            task = task.workBytes < EXPENSIVE_BYTES ? null : nextExpensive();
         }
     }
 
-    private synchronized @Nullable Task nextExpensive() {
-        Task next = postponed.poll(this::mayRunExpensive);
+    private synchronized @Nullable Task takeFirst() {
+        unassigned++;
+        return takeReady();
+    }
+
+    /** The end of a read may unblock one that no call of {@link #runNext} could take. */
+    private synchronized @Nullable Task takeAfter(Task ended) {
+        endedRuns++;
+        runningUsers.remove(ended.user);
+        Task next = postponed.poll(client -> mayRun(client) && mayRunExpensive(client));
+        if (next == null) {
+            return takeReady();
+        }
+        next.becomeExpensive();
+        runningUsers.add(next.user);
+        return next;
+    }
+
+    private @Nullable Task takeReady() {
+        Task next = unassigned == 0 ? null : ready.poll(this::mayRun);
         if (next != null) {
-            next.becomeExpensive();
+            unassigned--;
+            runningUsers.add(next.user);
         }
         return next;
+    }
+
+    private boolean mayRun(Object client) {
+        return !(client instanceof String user)
+                || user.isEmpty()
+                || runningUsers.count(user) < Math.max(1, limits.threads() * 3 / 4);
     }
 
     private boolean mayRunExpensive(Object client) {
@@ -229,8 +252,13 @@ public final class ReadPool implements AutoCloseable {
      * Returns 0 if no read is waiting for a thread. Otherwise returns a positive number that
      * changes whenever a read completes.
      */
-    public long backlogPosition() {
-        return threads.getQueue().isEmpty() ? 0 : threads.getCompletedTaskCount() + 1;
+    public synchronized long backlogPosition() {
+        return threads.getQueue().isEmpty() && unassigned == 0 ? 0 : endedRuns + 1;
+    }
+
+    private synchronized void dropQueued() {
+        threads.getQueue().clear();
+        unassigned = 0;
     }
 
     public ReadLimits limits() {
@@ -246,10 +274,10 @@ public final class ReadPool implements AutoCloseable {
         try {
             if (!threads.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS)) {
                 log.warn("dropping reads that are still queued {} after shutdown began", timeout);
-                threads.getQueue().clear();
+                dropQueued();
             }
         } catch (InterruptedException e) {
-            threads.getQueue().clear();
+            dropQueued();
             Thread.currentThread().interrupt();
         }
     }

@@ -82,6 +82,34 @@ class ReadPoolTest {
     }
 
     @Test
+    void slowReadsThatReportNoProgressLeaveAThreadForAnotherUser() {
+        CountDownLatch disk = new CountDownLatch(1);
+        AtomicInteger started = new AtomicInteger();
+        try (ReadPool small = new ReadPool(new ReadLimits(4, 100, 1 << 20, 1, 1))) {
+            try {
+                for (int i = 0; i < 10; i++) {
+                    small.submit(
+                            CallerIdentity.user("a"),
+                            0,
+                            _ -> {
+                                started.incrementAndGet();
+                                awaitUninterruptibly(disk);
+                            });
+                }
+                for (int i = 1; i <= 3; i++) {
+                    small.submit(CallerIdentity.user("b"), 0, _ -> done.incrementAndGet());
+                    int expected = i;
+                    await().until(() -> done.get() == expected);
+                }
+            } finally {
+                disk.countDown();
+            }
+        }
+
+        assertThat(started).hasValue(10);
+    }
+
+    @Test
     void oneUserCannotFillTheQueue() {
         CountDownLatch disk = new CountDownLatch(1);
         try (ReadPool small = new ReadPool(new ReadLimits(1, 4, 1 << 20, 1, 1))) {
