@@ -3,6 +3,8 @@ package io.flaredb.rpc;
 import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.AnonymousTrafficLimiter;
+import io.flaredb.rpc.memory.FairMemoryPool;
+import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
@@ -28,6 +30,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SequencedSet;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -49,8 +52,9 @@ import org.slf4j.LoggerFactory;
  *       TLS, it identifies itself by its user agent.
  *   <li>With TLS, a connection stays pending until a call has been authenticated. Until then, it
  *       has an {@link AnonymousTrafficLimiter}. The number of such connections depends on the heap.
- *   <li>If all client slots are taken, a client's call fails with RESOURCE_EXHAUSTED and its
- *       connection is closed. Health checks are still served.
+ *   <li>If all client slots are taken, a client takes the slot of a user that has more. Otherwise
+ *       its call fails with RESOURCE_EXHAUSTED and its connection is closed. Health checks are
+ *       still served.
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
  *       the new connection is closed before the next one is accepted.
  *   <li>A connection that stays pending is closed after a timeout, except on a {@link
@@ -86,6 +90,8 @@ final class ConnectionLimiter {
 
     private final ConnectionLimits limits;
     private final long maxPending;
+    private final FairMemoryPool clientSlots; // each slot has the size 1
+
     private final Duration firstCallTimeout;
     private final LongSupplier nanoClock;
     private final boolean authenticates;
@@ -112,6 +118,7 @@ final class ConnectionLimiter {
             boolean authenticates) {
         this.authenticates = authenticates;
         this.limits = limits;
+        this.clientSlots = new FairMemoryPool(limits.clients(), nanoClock);
         this.maxPending = authenticates ? anonymousBytes / CONNECTION_BYTES : Long.MAX_VALUE;
         this.firstCallTimeout = firstCallTimeout;
         this.nanoClock = nanoClock;
@@ -208,29 +215,51 @@ final class ConnectionLimiter {
 
     /** Admits a pending connection as a client's or a store's, and returns whether it may call. */
     private synchronized boolean tryAdmit(Connection connection, boolean isStore) {
-        if (pending.contains(connection) && (isStore || hasClientSlot())) {
+        if (pending.contains(connection) && (isStore || tryReserveSlot(connection))) {
             leavePending(connection, isStore ? State.STORE : State.CLIENT);
         }
         return connection.isAdmitted();
     }
 
-    private synchronized boolean hasClientSlot() {
+    private boolean tryReserveSlot(Connection connection) {
+        ChannelHandlerContext context = Objects.requireNonNull(connection.context);
+        connection.slot = reserveSlot(CallerIdentity.current(), connection, context::close);
+        return connection.slot != null;
+    }
+
+    private synchronized @Nullable Reservation reserveSlot(
+            CallerIdentity caller, Connection connection, Runnable onEvicted) {
         // Clients leave half of the reserve free even if stores use more than the other half.
         // Otherwise they could take the slots of a store that restarts.
-        return count(State.CLIENT) < limits.clients()
-                && count(State.CLIENT) + count(State.STORE)
-                        < limits.total() - limits.reserved() / 2;
+        long maxSlots =
+                Math.min(
+                        limits.clients(),
+                        limits.total() - limits.reserved() / 2 - count(State.STORE));
+        Reservation slot =
+                clientSlots.newReservation(
+                        caller,
+                        connection.channel,
+                        () -> {
+                            onRejected(connection.endpoints.remote());
+                            onEvicted.run();
+                        });
+        return maxSlots > 0 && slot.tryResize(1, maxSlots) ? slot : null;
     }
 
-    synchronized boolean tryAcquireClientSlot() {
-        if (!hasClientSlot()) {
-            return false;
+    /** See {@link RpcServer#tryAcquireClientSlot}. */
+    synchronized @Nullable Runnable tryAcquireClientSlot(
+            CallerIdentity caller, Attributes transport, Runnable onEvicted) {
+        Connection connection = transport.get(CONNECTION);
+        Reservation slot = connection == null ? null : reserveSlot(caller, connection, onEvicted);
+        if (slot == null) {
+            return null;
         }
         counts[State.CLIENT.ordinal()]++;
-        return true;
+        return () -> releaseClientSlot(slot);
     }
 
-    synchronized void releaseClientSlot() {
+    private synchronized void releaseClientSlot(Reservation slot) {
+        slot.close();
         counts[State.CLIENT.ordinal()]--;
     }
 
@@ -245,6 +274,9 @@ final class ConnectionLimiter {
         pending.remove(connection);
         byEndpoints.remove(connection.endpoints, connection);
         counts[connection.state.ordinal()]--;
+        if (connection.slot != null) {
+            connection.slot.close();
+        }
     }
 
     private synchronized @Nullable Connection find(Endpoints endpoints) {
@@ -273,6 +305,7 @@ final class ConnectionLimiter {
         private final Endpoints endpoints;
         private final boolean needsFirstCall;
         private final long acceptedNanos = nanoClock.getAsLong();
+        private @Nullable Reservation slot; // guarded by the limiter's lock
         private volatile State state = State.PENDING; // written under the limiter's lock
         private volatile @Nullable ChannelHandlerContext context; // null until it has an event loop
 

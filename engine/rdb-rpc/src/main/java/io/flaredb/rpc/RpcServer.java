@@ -6,10 +6,12 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
 import io.flaredb.rpc.auth.AuditInterceptor;
 import io.flaredb.rpc.auth.AuditLog;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.MessageAccessInterceptor;
 import io.flaredb.rpc.auth.PeerCertificate;
 import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.flaredb.rpc.monitor.RpcMetrics;
+import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Codec;
 import io.grpc.DecompressorRegistry;
@@ -348,15 +350,15 @@ public final class RpcServer implements AutoCloseable {
     }
 
     /**
-     * Counts a socket that a service opens for a client as a client connection, until {@link
-     * #releaseClientSlot}. Returns false at the connection limit.
+     * Counts a socket that a service opens for a client as a client connection.
+     *
+     * @param transport the attributes of the client's call
+     * @param onEvicted must close the socket; runs on the call's event loop
+     * @return the action that must run once to release the slot, or null at the connection limit
      */
-    public boolean tryAcquireClientSlot() {
-        return connections.tryAcquireClientSlot();
-    }
-
-    public void releaseClientSlot() {
-        connections.releaseClientSlot();
+    public @Nullable Runnable tryAcquireClientSlot(
+            CallerIdentity caller, Attributes transport, Runnable onEvicted) {
+        return connections.tryAcquireClientSlot(caller, transport, onEvicted);
     }
 
     public AuditLog audit() {

@@ -9,13 +9,16 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Derives the connection limits of a process's servers from its file descriptor limit. Incoming
- * connections get the descriptors that the JVM, storage and outgoing connections do not need.
+ * connections get the descriptors that the JVM, storage and outgoing connections do not need, as
+ * far as the heap can hold them.
  *
  * @param files the descriptor limit and the storage engine's shares of it
  * @param openAtStart the number of descriptors that are open before any server starts
  * @param cores the number of CPU cores, which determines the number of event loops
+ * @param heapBytes the maximum heap size
  */
-public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores, Servers servers) {
+public record DescriptorBudget(
+        OpenFileLimits files, int openAtStart, int cores, long heapBytes, Servers servers) {
     /** Below this limit, a store with much data or many clients is slowed down or rejects some. */
     static final int RECOMMENDED_LIMIT = 4_096;
 
@@ -27,6 +30,9 @@ public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores,
 
     /** The event loops of a store's outgoing connections. */
     private static final int CHANNEL_FILES_PER_CORE = 7;
+
+    /** A connection with a few streams uses about a sixth of this. */
+    private static final int HEAP_BYTES_PER_CLIENT = 128 << 10;
 
     private static final int MIN_SPARE_FILES = 32;
     private static final int MIN_CLIENTS = 4;
@@ -54,6 +60,7 @@ public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores,
                 OpenFileLimits.ofThisProcess(),
                 (int) Math.max(0, open),
                 Runtime.getRuntime().availableProcessors(),
+                Runtime.getRuntime().maxMemory(),
                 servers);
     }
 
@@ -70,7 +77,12 @@ public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores,
         return new ConnectionLimits(
                 maxConnections != null
                         ? maxConnections
-                        : Math.max(MIN_CLIENTS, perServer - reserved),
+                        : (int)
+                                Math.max(
+                                        MIN_CLIENTS,
+                                        Math.min(
+                                                perServer - reserved,
+                                                heapBytes / HEAP_BYTES_PER_CLIENT)),
                 reserved);
     }
 

@@ -25,6 +25,16 @@ class DescriptorBudgetTest {
     }
 
     @Test
+    void smallHeapLowersTheDefaultLimit() {
+        var budget =
+                new DescriptorBudget(
+                        new OpenFileLimits(1 << 20), OPEN_AT_START, 2, 512 << 20, Servers.NODE);
+
+        assertThat(budget.limits(null).clients()).isEqualTo(4_096);
+        assertThat(budget.limits(5_000).clients()).isEqualTo(5_000);
+    }
+
+    @Test
     void warnsOnlyAboutLowLimit() {
         DescriptorBudget low = budget(1_024, Servers.STORE);
         DescriptorBudget sufficient = budget(4_096, Servers.STORE);
@@ -43,6 +53,7 @@ class DescriptorBudgetTest {
     }
 
     private static DescriptorBudget budget(int limit, Servers servers) {
-        return new DescriptorBudget(new OpenFileLimits(limit), OPEN_AT_START, 2, servers);
+        return new DescriptorBudget(
+                new OpenFileLimits(limit), OPEN_AT_START, 2, Long.MAX_VALUE, servers);
     }
 }

@@ -78,7 +78,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
             description =
                     "Maximum number of client connections per server, from 1 to 1000000. Connections"
                             + " from stores do not count. Default: derived from the file descriptor"
-                            + " limit (ulimit -n).")
+                            + " limit (ulimit -n) and the heap size.")
     private @Nullable Integer maxConnections;
 
     @Mixin protected LogOptions logOptions;

@@ -138,7 +138,7 @@ public final class FairMemoryPool {
         }
 
         /** Uses another limit for the pool. The only reservation of a pool may have any size. */
-        boolean tryResize(long newBytes, long limitBytes) {
+        public boolean tryResize(long newBytes, long limitBytes) {
             synchronized (FairMemoryPool.this) {
                 if (closed) {
                     return false;

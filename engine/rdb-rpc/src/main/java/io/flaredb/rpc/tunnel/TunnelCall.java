@@ -79,21 +79,34 @@ final class TunnelCall extends ServerCall.Listener<OpenTunnelRequest> {
             close(
                     Status.NOT_FOUND.withDescription(
                             "no server of the cluster advertises this address"));
-        } else if (!server.tryAcquireClientSlot()) {
-            close(
-                    Status.RESOURCE_EXHAUSTED.withDescription(
-                            "too many connections; close unused clients or raise --max-connections"));
+        } else {
+            resolveAndConnect(address);
+        }
+    }
+
+    private void resolveAndConnect(String address) {
+        Runnable releaseSlot =
+                server.tryAcquireClientSlot(caller, call.getAttributes(), this::reject);
+        if (releaseSlot == null) {
+            reject();
         } else { // The slot also bounds the lookups.
             CompletableFuture.supplyAsync(
                             () -> service.resolve(address),
                             Thread.ofVirtual().name("tunnel-lookup")::start)
-                    .whenCompleteAsync((target, _) -> connect(target), loop);
+                    .whenCompleteAsync((target, _) -> connect(target, releaseSlot), loop);
         }
     }
 
-    private void connect(@Nullable InetSocketAddress target) {
+    private void reject() {
+        close(
+                Status.RESOURCE_EXHAUSTED.withDescription(
+                        "too many connections; close unused clients or raise --max-connections"));
+        onComplete();
+    }
+
+    private void connect(@Nullable InetSocketAddress target, Runnable releaseSlot) {
         if (ended || target == null || target.isUnresolved()) {
-            server.releaseClientSlot();
+            releaseSlot.run();
             close(Status.UNAVAILABLE.withDescription(ConnectFailures.UNKNOWN_HOST));
             return;
         }
@@ -112,12 +125,12 @@ final class TunnelCall extends ServerCall.Listener<OpenTunnelRequest> {
         }
         connecting.addListener(result -> {
             if (result.isSuccess()) {
-                connecting.channel().closeFuture().addListener(_ -> server.releaseClientSlot());
+                connecting.channel().closeFuture().addListener(_ -> releaseSlot.run());
                 if (connecting.channel().localAddress() instanceof InetSocketAddress source) {
                     server.audit().tunnelOpened(caller, source, target);
                 }
             } else {
-                server.releaseClientSlot();
+                releaseSlot.run();
                 fail(result.cause());
             }
         });

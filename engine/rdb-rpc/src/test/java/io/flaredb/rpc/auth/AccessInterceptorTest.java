@@ -103,7 +103,7 @@ class AccessInterceptorTest {
                         ServerEnvironment.DEFAULT
                                 .withAccessControl(access)
                                 .withCredentials(ca.node().serverCredentials(), ca.anonymous())
-                                .withConnectionLimits(new ConnectionLimits(1, 10))
+                                .withConnectionLimits(new ConnectionLimits(2, 10))
                                 .withMeterRegistry(metrics),
                         List.of(new TestService(), unlisted),
                         Duration.ofMillis(1),
@@ -219,10 +219,47 @@ class AccessInterceptorTest {
         assertThatThrownBy(() -> whoAmI(anonymous)).hasMessageStartingWith("UNAUTHENTICATED");
 
         whoAmI(connect(ca.client("root").channelCredentials()));
+        whoAmI(connect(ca.client("root").channelCredentials()));
 
         assertThatThrownBy(() -> whoAmI(connect(ca.client("root").channelCredentials())))
                 .hasMessageContaining("too many connections");
         whoAmI(connect(ca.node().channelCredentials()));
+    }
+
+    @Test
+    void oneUserCannotTakeAllClientSlots() {
+        whoAmI(connect(ca.client("root").channelCredentials()));
+        whoAmI(connect(ca.client("root").channelCredentials()));
+
+        assertAliceGetsOneSlot();
+    }
+
+    @Test
+    void oneUserCannotTakeAllClientSlotsWithTunnels() throws Exception {
+        var _ = TunnelService.serve(server, ServerAddress.of(server.address()));
+        var tunnel =
+                TunnelGrpc.newBlockingV2Stub(connect(ca.client("root").channelCredentials()))
+                        .openTunnel();
+        tunnel.write(
+                OpenTunnelRequest.newBuilder().setAddress(server.address().toString()).build());
+        tunnel.read();
+
+        assertAliceGetsOneSlot();
+        assertThatThrownBy(tunnel::read).hasMessageContaining("too many connections");
+    }
+
+    private void assertAliceGetsOneSlot() {
+        access.update(
+                AccessPolicy.newBuilder()
+                        .setRevision(1)
+                        .addUsers(User.newBuilder().setName("alice"))
+                        .build());
+        ChannelCredentials alice = ca.client("alice").channelCredentials();
+        assertThat(whoAmI(connect(alice))).isEqualTo("alice");
+        assertThatThrownBy(() -> whoAmI(connect(alice)))
+                .hasMessageContaining("too many connections");
+        await().until(() ->
+                metrics.get("flaredb.connections").tag("kind", "client").gauge().value() == 2);
     }
 
     @Test
