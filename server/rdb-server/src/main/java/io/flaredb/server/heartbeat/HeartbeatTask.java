@@ -481,7 +481,7 @@ public final class HeartbeatTask implements Runnable {
         if (fromPd != null
                 && fromPd.getEpoch().equals(reported.getEpoch())
                 && !fromPd.equals(reported)) {
-            region.assumeMembership(); // forces a descriptor update with the next epoch
+            region.assumeMembership(reported); // forces a descriptor update with the next epoch
         }
     }
 

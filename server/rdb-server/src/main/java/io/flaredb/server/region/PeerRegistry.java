@@ -244,7 +244,7 @@ public final class PeerRegistry {
         RegionPeer created = peer(withPeer(region, self), self);
         validate(created);
         if (!region.getPeersList().contains(self)) {
-            created.assumeMembership();
+            created.assumeMembership(region);
         }
         checkNoOverlap(created);
         RegionPeer existing = peers.get(created.id());

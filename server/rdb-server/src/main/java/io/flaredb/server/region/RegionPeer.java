@@ -88,7 +88,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private volatile boolean drainingTransactions;
     private MergePhase publishedPhase = MergePhase.NONE; // confined to the apply thread
 
-    private volatile boolean membershipAssumed; // see isMembershipAssumed()
+    private final AtomicLong assumedConfVersion = new AtomicLong(-1); // see isMembershipAssumed()
     private volatile boolean removalConfirmed; // see isRemovalConfirmed()
     private volatile boolean removed; // the data is deleted or about to be
     private volatile Runnable onRemoved = () -> {};
@@ -654,7 +654,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @throws RegionException RegionNotFound
      */
     public void checkIsMember() {
-        if (membershipAssumed || engine.replicas().log(id).lastIndex() == 0) {
+        if (isMembershipAssumed() || engine.replicas().log(id).lastIndex() == 0) {
             throw RegionErrors.regionNotFound(id.value());
         }
     }
@@ -717,11 +717,12 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * Marks the membership as assumed. This applies to a new peer that the leader's descriptor does
-     * not list yet, and to a peer whose descriptor differs from PD's at the same epoch.
+     * Marks the membership as assumed until a descriptor with newer peers is applied. This applies
+     * to a new peer that the leader's descriptor does not list yet, and to a peer whose descriptor
+     * differs from PD's at the same epoch.
      */
-    public void assumeMembership() {
-        membershipAssumed = true;
+    public void assumeMembership(Region uncommitted) {
+        assumedConfVersion.accumulateAndGet(uncommitted.getEpoch().getConfVersion(), Math::max);
     }
 
     /**
@@ -729,7 +730,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * The flag is not persisted.
      */
     public boolean isMembershipAssumed() {
-        return membershipAssumed;
+        return descriptor().getEpoch().getConfVersion() <= assumedConfVersion.get();
     }
 
     /**
@@ -781,7 +782,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         if (next.getEpoch().getConfVersion() != descriptor().getEpoch().getConfVersion() + 1) {
             return;
         }
-        membershipAssumed = false;
+
         persistDescriptor(next);
         if (next.getPeersList().contains(self)) {
             onDescriptorChanged.run();
@@ -798,8 +799,11 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         Region next = parse(id, encoded);
         if (RegionEpochs.comparePeers(next, descriptor()) > 0) {
             // The entry that adds this peer may follow the snapshot.
-            membershipAssumed = !next.getPeersList().contains(self);
-            persistDescriptor(membershipAssumed ? next.toBuilder().addPeers(self).build() : next);
+            if (!next.getPeersList().contains(self)) {
+                assumeMembership(next);
+                next = next.toBuilder().addPeers(self).build();
+            }
+            persistDescriptor(next);
         }
     }
 

@@ -50,10 +50,12 @@ class LaggingDescriptorTest {
         stores.start(2);
         RegionPeer leader = stores.leader();
         leader.pauseProposals(Duration.ZERO); // also blocks descriptor updates
+        leader.setJoiningPeer(VOTER); // or its store may remove the replica
         stores.node(2).router().createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
         await().atMost(TestStores.DEADLINE)
                 .until(() -> succeeds(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
+        leader.setJoiningPeer(null);
     }
 
     @AfterEach
@@ -96,6 +98,19 @@ class LaggingDescriptorTest {
         await().atMost(TestStores.DEADLINE)
                 .ignoreException(RegionException.class)
                 .untilAsserted(voter::checkIsMember);
+    }
+
+    @Test
+    void lateRejectionOfAnOldDescriptorKeepsTheVoterAMember() {
+        RegionPeer voter = stores.node(2).regions().iterator().next();
+        Region rejected = voter.descriptor();
+        stores.leader().resumeProposals();
+        await().atMost(TestStores.DEADLINE)
+                .until(() -> voter.descriptor().getEpoch().getConfVersion() == 2);
+
+        voter.assumeMembership(rejected);
+
+        assertThat(voter.isMembershipAssumed()).isFalse();
     }
 
     @Test

@@ -476,7 +476,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     void frozenSourceIsReleasedAlthoughPdDisputesItsPeers() {
         long child = split();
         freeze(child);
-        leader(child).assumeMembership();
+        leader(child).assumeMembership(leader(child).descriptor());
         leader(LEFT).endChange();
         put(child, "y");
     }
