@@ -49,7 +49,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Backs up, restores, replicates and recovers etcd key spaces. */
 class EtcdBackupTest {
-    private static final String LONG_KEY = "k".repeat(1_500_000);
+    private static final String LONG_KEY = "k".repeat(16_383);
     private static final KeySpaceLayout LAYOUT =
             new KeySpaceLayout(EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
 

@@ -119,10 +119,22 @@ class EtcdServerTest {
     }
 
     @Test
-    void storesAKeyThatIsTooLongForTheWriteBuffer() {
-        String key = "long/" + "k".repeat(100_000);
+    void storesKeysUpToTheMaximumLength() {
+        String key = "long/" + "k".repeat(16_379);
         space.kv().put(put("long/a", "1").build());
         space.kv().put(put(key, "2").build());
+        var tooLong = put(key + "k", "3").build();
+        assertThatThrownBy(() -> space.kv().put(tooLong))
+                .hasMessageContainingAll("INVALID_ARGUMENT", "16385 bytes; the maximum is 16384");
+        assertThatThrownBy(() ->
+                        space.kv()
+                                .txn(
+                                        TxnRequest.newBuilder()
+                                                .addSuccess(
+                                                        RequestOp.newBuilder()
+                                                                .setRequestPut(tooLong))
+                                                .build()))
+                .hasMessageContaining("the maximum is 16384");
 
         assertThat(entries(space.kv().range(range("long/", "long0").build()).getKvsList()))
                 .containsExactly("long/a=1", key + "=2");
@@ -167,8 +179,8 @@ class EtcdServerTest {
 
     @Test
     void transactionIsLimitedByTheBytesThatItCompares() {
-        for (int i = 0; i < 2; i++) {
-            space.kv().put(put("wide/" + i + "k".repeat(1_400_000), "").build());
+        for (int i = 0; i < 140; i++) {
+            space.kv().put(put("wide/" + i + "k".repeat(16_000), "").build());
         }
         var all =
                 Compare.newBuilder()

@@ -180,6 +180,8 @@ public final class RocksOptionsFactory implements AutoCloseable {
         withoutSetter.setProperty(
                 "memtable_max_range_deletions", String.valueOf(MAX_MEMTABLE_RANGE_TOMBSTONES));
         withoutSetter.setProperty("table_properties_collectors", COMPACT_ON_DELETION);
+        // A compaction holds the index of its output in memory, so the file size must include it.
+        withoutSetter.setProperty("target_file_size_is_upper_bound", "true");
         return ColumnFamilyOptions.getColumnFamilyOptionsFromProps(withoutSetter)
                 .setWriteBufferSize(options.writeBufferBytes())
                 .setMaxWriteBufferNumber(3) // 4 would enable write slowdowns
@@ -192,12 +194,12 @@ public final class RocksOptionsFactory implements AutoCloseable {
                                 .setCacheIndexAndFilterBlocks(true)
                                 .setCacheIndexAndFilterBlocksWithHighPriority(true)
                                 .setPinL0FilterAndIndexBlocksInCache(true)
-                                // Long keys with a common prefix make an index as large as its
-                                // data. In one
-                                // block, it would not fit the cache, and every lookup would read
-                                // all of it.
+                                // Long keys can make an index as large as the uncompressed data.
+                                // These four settings keep it within the cache and the level sizes.
                                 .setIndexType(IndexType.kTwoLevelIndexSearch)
-                                .setMetadataBlockSize(64 * KIB)
+                                .setMetadataBlockSize(256 * KIB)
+                                .setPinTopLevelIndexAndFilter(false)
+                                .setEnableIndexCompression(false)
                                 .setFilterPolicy(bloomFilter)
                                 .setOptimizeFiltersForMemory(true)
                                 .setBlockSize(4 * KIB));

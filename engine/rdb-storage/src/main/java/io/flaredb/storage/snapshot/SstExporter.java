@@ -108,18 +108,21 @@ public record SstExporter(
             writer.open(file.toString());
             int entries = 0;
             long bytes = 0;
+            long keyBytes = 0; // bounds the index, which the writer holds in memory
+
             boolean more = true;
             for (boolean full = false; more && !full; more = cursor.next()) {
                 byte[] key = cursor.key();
                 byte[] value = cursor.value();
                 writer.put(key, value);
                 entries++;
+                keyBytes += key.length;
                 bytes += key.length + value.length;
                 if (entries >= ENTRIES_BETWEEN_CHECKS || bytes >= BYTES_BETWEEN_CHECKS) {
                     entries = 0;
                     bytes = 0;
                     checkMayContinue();
-                    full = writer.fileSize() >= MAX_FILE_BYTES;
+                    full = Math.max(writer.fileSize(), keyBytes) >= MAX_FILE_BYTES;
                 }
             }
             writer.finish();

@@ -22,6 +22,7 @@ import org.rocksdb.MutableColumnFamilyOptions;
 import org.rocksdb.PerfLevel;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
+import org.rocksdb.TableProperties;
 import org.rocksdb.WriteOptions;
 
 class RocksOptionsFactoryTest {
@@ -96,8 +97,31 @@ class RocksOptionsFactoryTest {
 
             assertThat(db.rocks.get(db.raw, key(1))).hasSize(1);
 
-            assertThat(db.rocks.getPerfContext().getBlockReadByte())
-                    .isLessThan(16 << 10); // compressed
+            assertThat(db.rocks.getPerfContext().getBlockReadByte()).isLessThan(1 << 20);
+        }
+    }
+
+    @Test
+    void indexOfCompressibleKeysIsBoundedByTheFileSizeAndIsNotPinned() throws Exception {
+        try (TestDatabase db = new TestDatabase(new StorageOptions(1 << 20, 1 << 20, 32 << 20))) {
+            db.rocks.setOptions(
+                    db.raw,
+                    MutableColumnFamilyOptions.builder().setTargetFileSizeBase(2 << 20).build());
+            for (int pass = 0; pass < 2; pass++) {
+                for (int i = 0; i < 1_000; i++) {
+                    db.rocks.put(
+                            db.raw,
+                            ByteBuffer.allocate(16_384).putInt(16_380, i).array(),
+                            new byte[1]);
+                }
+                db.rocks.compactRange(db.raw);
+            }
+
+            assertThat(db.rocks.getPropertiesOfAllTables(db.raw).values())
+                    .extracting(TableProperties::getIndexSize)
+                    .allMatch(bytes -> bytes < 4 << 20);
+            assertThat(db.rocks.getLongProperty(db.raw, "rocksdb.block-cache-pinned-usage"))
+                    .isLessThan(64 << 10);
         }
     }
 

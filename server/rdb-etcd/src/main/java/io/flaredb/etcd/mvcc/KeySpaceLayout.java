@@ -2,6 +2,7 @@ package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
+import com.google.protobuf.TextFormat;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -39,8 +40,23 @@ public record KeySpaceLayout(Namespace namespace) {
 
     private static final int MAX_INLINE_VALUE_BYTES = 4_096;
 
+    /** RocksDB keeps keys in memory, in its indexes and in the metadata of each file. */
+    private static final int MAX_KEY_BYTES = 16 << 10;
+
     /** The lowest key. As a {@code range_end}, it means that the range has no end. */
     public static final ByteString ZERO_BYTE = ByteString.copyFrom(new byte[1]);
+
+    /** Throws {@link IllegalArgumentException} if a key is too long to be stored. */
+    public static void checkKeyLength(ByteString key) {
+        if (key.size() > MAX_KEY_BYTES) {
+            throw new IllegalArgumentException(
+                    "the key that starts with \"%s\" has %d bytes; the maximum is %d"
+                            .formatted(
+                                    TextFormat.escapeBytes(key.substring(0, 64)),
+                                    key.size(),
+                                    MAX_KEY_BYTES));
+        }
+    }
 
     /** Converts the {@code key} and {@code range_end} of a request. */
     public static KeyRange rangeOf(ByteString key, ByteString rangeEnd) {
@@ -133,6 +149,7 @@ public record KeySpaceLayout(Namespace namespace) {
         byte[] content = value.unsafeArray();
         boolean isValid =
                 restBytes >= 0
+                        && restBytes <= Long.BYTES + MAX_KEY_BYTES
                         && switch (stored.unsafeArray()[tagIndex()]) {
                             case ATTACHMENT -> restBytes > Long.BYTES;
                             case CHANGE -> {

@@ -45,6 +45,7 @@ final class EtcdValidator {
         require(!put.getKey().isEmpty(), EtcdError.EMPTY_KEY);
         require(!put.getIgnoreValue() || put.getValue().isEmpty(), EtcdError.VALUE_PROVIDED);
         require(!put.getIgnoreLease() || put.getLease() == 0, EtcdError.LEASE_PROVIDED);
+        KeySpaceLayout.checkKeyLength(put.getKey());
     }
 
     static void check(DeleteRangeRequest delete) {

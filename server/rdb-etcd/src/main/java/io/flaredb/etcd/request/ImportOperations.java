@@ -58,6 +58,7 @@ final class ImportOperations {
     }
 
     private static void check(KeyValue entry, long revision) {
+        KeySpaceLayout.checkKeyLength(entry.getKey());
         if (entry.getKey().isEmpty()
                 || entry.getVersion() < 1
                 || entry.getModRevision() < 1

@@ -275,7 +275,12 @@ class EtcdAccessTest {
         var root = connect(forwarded, ca.client("root").channelCredentials());
         var bob = KVGrpc.newBlockingStub(connect(forwarded, ca.client("bob").channelCredentials()));
         for (int i = 0; i < 8; i++) {
-            KVGrpc.newBlockingStub(root).put(put("slow/" + i + "k".repeat(1 << 20), "").build());
+            var puts = TxnRequest.newBuilder();
+            for (int j = 0; j < 64; j++) {
+                puts.addSuccessBuilder()
+                        .setRequestPut(put("slow/" + i + j + "k".repeat(16_000), ""));
+            }
+            KVGrpc.newBlockingStub(root).txn(puts.build());
         }
         var count =
                 RequestOp.newBuilder()

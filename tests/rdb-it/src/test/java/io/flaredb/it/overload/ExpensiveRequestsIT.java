@@ -30,6 +30,7 @@ import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.RegionContext;
 import io.grpc.protobuf.ProtoServiceDescriptorSupplier;
+import java.io.IOException;
 import java.net.http.HttpClient;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -263,9 +264,10 @@ class ExpensiveRequestsIT {
             return new RequestGenerator(random.nextLong(), data, api, stage, context, extreme);
         }
 
-        private void finish(Burst burst) {
+        private void finish(Burst burst) throws IOException {
             log("  " + burst.awaitOutcomes());
             assertServesOtherUser();
+            cluster.assertMemoryIsBounded();
         }
 
         /** A request without a region is forwarded. */

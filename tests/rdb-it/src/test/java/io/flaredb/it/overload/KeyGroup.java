@@ -5,7 +5,7 @@ enum KeyGroup {
     /** Values of the maximum size, which together exceed the heap. */
     LARGE_VALUES(150, 420),
     /** Keys of about the maximum length. Those of the etcd API exceed the heap. */
-    LONG_KEYS(20_000, 400),
+    LONG_KEYS(20_000, 34_000),
     /** Keys whose past values exceed the heap. */
     REWRITTEN(4, 4),
     DELETED(50_000, 50_000),
@@ -19,7 +19,7 @@ enum KeyGroup {
     /** The APIs, with the sizes of their long keys and large values. */
     enum Api {
         NATIVE(4_096, 4 << 20),
-        ETCD(1_400_000, 1_400_000);
+        ETCD(16_384, 1_400_000);
 
         final int keyBytes;
         final int valueBytes;

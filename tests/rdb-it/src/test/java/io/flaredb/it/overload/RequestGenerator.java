@@ -240,6 +240,13 @@ final class RequestGenerator {
         };
     }
 
+    /** Only a stored etcd key has a maximum length. */
+    private String excess(KeyGroup keys, Random options) {
+        return api == Api.ETCD && keys == KeyGroup.LONG_KEYS && options.nextInt(8) == 0
+                ? "k".repeat(1 << 20)
+                : "";
+    }
+
     private ByteString bytes(String field, Target target, Random options) {
         KeyGroup keys = target.keys();
         List<String> range = target.range();
@@ -248,6 +255,7 @@ final class RequestGenerator {
                     ByteString.copyFromUtf8(
                             range.isEmpty()
                                     ? keys.key(api, nextKey++ % keys.size(api))
+                                            + excess(keys, options)
                                     : range.getFirst());
             case "range_end", "end_key" ->
                     ByteString.copyFromUtf8(range.isEmpty() ? "" : range.getLast());

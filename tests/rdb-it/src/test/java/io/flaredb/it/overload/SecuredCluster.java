@@ -15,7 +15,9 @@ import io.flaredb.testcerts.TestCertificates;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.TlsChannelCredentials;
+import java.io.IOException;
 import java.net.http.HttpClient;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
@@ -25,6 +27,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
@@ -34,6 +38,8 @@ import javax.net.ssl.TrustManager;
 final class SecuredCluster implements AutoCloseable {
     private static final String ETCD_ADDRESS = "FLAREDB_ETCD_ADDR";
     private static final String HTTP_ADDRESS = "FLAREDB_HTTP_ADDR";
+    private static final Pattern PEAK_KIB = Pattern.compile("VmHWM:\\s+(\\d+)");
+    private static final long MAX_RESIDENT_MIB = 2_560;
 
     private final TestCertificates certificates;
     private final NodeCluster nodes;
@@ -127,6 +133,19 @@ final class SecuredCluster implements AutoCloseable {
             assertThat(node.isRunning() && !log.contains("MemoryError"))
                     .withFailMessage(() -> node + " has failed:\n" + log)
                     .isTrue();
+        }
+    }
+
+    /** Checks the peak of the resident memory, which includes RocksDB's. Only Linux reports it. */
+    void assertMemoryIsBounded() throws IOException {
+        for (Node node : nodes()) {
+            Path status = Path.of("/proc", Long.toString(node.handle().pid()), "status");
+            Matcher peak = PEAK_KIB.matcher(Files.exists(status) ? Files.readString(status) : "");
+            if (peak.find()) {
+                assertThat(Long.parseLong(peak.group(1)) >> 10)
+                        .as("the resident MiB of %s", node)
+                        .isLessThan(MAX_RESIDENT_MIB);
+            }
         }
     }
 
