@@ -39,6 +39,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ApplyBatch implements AutoCloseable {
     private static final long MAX_CHANGE_BYTES = 8L << 20;
+    private static final int MAX_DELETIONS = 256;
 
     private final StorageBatch storage;
     private final SessionStore sessions;
@@ -174,7 +175,8 @@ public final class ApplyBatch implements AutoCloseable {
      * but can change much.
      */
     boolean isFull() {
-        return storage.extensions().sizeBytes() + executor.listedBytes() >= MAX_CHANGE_BYTES;
+        return storage.extensions().sizeBytes() + executor.listedBytes() >= MAX_CHANGE_BYTES
+                || storage.extensions().deletions() >= MAX_DELETIONS;
     }
 
     void limitConflictValues(ConflictValueBudget budget) {

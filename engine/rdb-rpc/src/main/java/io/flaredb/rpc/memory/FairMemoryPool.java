@@ -34,7 +34,7 @@ public final class FairMemoryPool {
 
     private static final Comparator<Share> LARGEST_FIRST =
             Comparator.<Share>comparingLong(share -> -share.bytes)
-                    .thenComparingLong(share -> share.id);
+                    .thenComparingLong(share -> -share.id); // then the newest
 
     private final long maxBytes;
     private final LongSupplier nanoClock;

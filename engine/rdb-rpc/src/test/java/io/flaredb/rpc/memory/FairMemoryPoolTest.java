@@ -23,6 +23,16 @@ class FairMemoryPoolTest {
     }
 
     @Test
+    void evictsTheNewestOfEqualConnections() {
+        Reservation oldest = connect("alice");
+        assertThat(oldest.tryResize(50) && connect("alice").tryResize(50)).isTrue();
+
+        assertThat(connect("bob").tryResize(1)).isTrue();
+
+        assertThat(oldest.tryPin()).isTrue();
+    }
+
+    @Test
     void pinnedReservationIsNotEvicted() {
         Reservation executing = connect("alice");
         assertThat(executing.tryResize(100) && executing.tryPin()).isTrue();

@@ -28,6 +28,7 @@ public final class ExtensionBatch implements ExtensionReader {
     private final NavigableMap<Bytes, Mutation> changes = new TreeMap<>();
     private final KeyRangeSet deleted = new KeyRangeSet();
     private long sizeBytes;
+    private int deletions;
 
     private ExtensionBatch(ExtensionReader committed) {
         this.committed = committed;
@@ -45,6 +46,7 @@ public final class ExtensionBatch implements ExtensionReader {
 
     /** Deletes an entry if it exists. */
     public void delete(Bytes key) {
+        deletions++;
         change(key, null);
     }
 
@@ -66,6 +68,7 @@ public final class ExtensionBatch implements ExtensionReader {
         child.deleted.ranges().forEach(this::deleteRange);
         changes.putAll(child.changes);
         sizeBytes += child.sizeBytes;
+        deletions += child.deletions;
     }
 
     /** Adds the changes to the writes of a commit. */
@@ -83,6 +86,11 @@ public final class ExtensionBatch implements ExtensionReader {
     /** Returns the last change of each key, in key order. */
     public Collection<Mutation> changes() {
         return Collections.unmodifiableCollection(changes.values());
+    }
+
+    /** Returns the number of deleted entries. Each scan of their range has to skip them. */
+    public int deletions() {
+        return deletions;
     }
 
     /** Returns the approximate heap size of the changes. */

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Caches the scanned ranges of entries that do not change. A scan also skips RocksDB's tombstones,
  * which a limit on a log entry cannot count, because their number differs between replicas. With
- * this cache, they are skipped again only after a full cache of counted work.
+ * this cache, they are skipped again only after the cache has filled up.
  *
  * <p>A visitor must not scan. Not thread-safe.
  */

@@ -193,7 +193,7 @@ public final class RocksOptionsFactory implements AutoCloseable {
                                 .setBlockCache(blockCache)
                                 .setCacheIndexAndFilterBlocks(true)
                                 .setCacheIndexAndFilterBlocksWithHighPriority(true)
-                                .setPinL0FilterAndIndexBlocksInCache(true)
+
                                 // Long keys can make an index as large as the uncompressed data.
                                 // These four settings keep it within the cache and the level sizes.
                                 .setIndexType(IndexType.kTwoLevelIndexSearch)

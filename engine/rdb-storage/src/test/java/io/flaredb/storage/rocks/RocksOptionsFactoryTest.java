@@ -88,7 +88,7 @@ class RocksOptionsFactoryTest {
                 db.rocks.put(
                         db.raw, ByteBuffer.allocate(4_096).putInt(4_092, i).array(), new byte[1]);
             }
-            for (int i = 0; i < 2; i++) { // a file that is only moved keeps its index pinned
+            for (int i = 0; i < 2; i++) { // the first compaction only moves the file
                 db.rocks.put(db.raw, key(1), new byte[1]);
                 db.rocks.compactRange(db.raw);
             }
@@ -114,6 +114,11 @@ class RocksOptionsFactoryTest {
                             ByteBuffer.allocate(16_384).putInt(16_380, i).array(),
                             new byte[1]);
                 }
+                try (FlushOptions flush = new FlushOptions()) {
+                    db.rocks.flush(flush, db.raw);
+                }
+                assertThat(db.rocks.getLongProperty(db.raw, "rocksdb.block-cache-pinned-usage"))
+                        .isLessThan(64 << 10);
                 db.rocks.compactRange(db.raw);
             }
 

@@ -2,6 +2,8 @@ package io.flaredb.etcd.apply;
 
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.kv.transaction.BlockedException;
+import java.util.HashSet;
+import java.util.Set;
 import java.util.function.LongConsumer;
 
 /**
@@ -31,6 +33,7 @@ final class EntryAllowance {
 
     private final ApplyLimits limits;
     private final LongConsumer memory;
+    private final Set<Long> scannedLeases = new HashSet<>();
     private long sharedBytes;
     private long usedBytes;
 
@@ -78,6 +81,14 @@ final class EntryAllowance {
     /** Returns the memory that is left for deleting the keys of leases. */
     long remainingBytes() {
         return Math.max(0, limits.changedBytes() - usedBytes);
+    }
+
+    /**
+     * Permits one scan of a lease's keys. Another would skip the deleted ones, which is not
+     * counted.
+     */
+    boolean tryScanLease(long id) {
+        return remainingBytes() > 0 && scannedLeases.add(id);
     }
 
     boolean hasUsedMemory() {

@@ -129,7 +129,7 @@ final class EtcdLeases {
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
         EntryAllowance allowance = update.allowance();
-        if (allowance.remainingBytes() == 0) {
+        if (!allowance.tryScanLease(id)) {
             return false;
         }
         List<ByteString> keys = new ArrayList<>();

@@ -26,7 +26,10 @@ public record CompositeCall(
         return isAbandoned.getAsBoolean();
     }
 
-    /** A request gets at least the default timeout, because a call cleans up after its deadline. */
+    /**
+     * A request gets at least about the default timeout, because a call cleans up after its
+     * deadline.
+     */
     @Override
     public Duration remainingTime() {
         long nanos = deadline == null ? 0 : deadline.timeRemaining(TimeUnit.NANOSECONDS);

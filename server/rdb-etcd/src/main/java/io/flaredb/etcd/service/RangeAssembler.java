@@ -121,7 +121,7 @@ final class RangeAssembler {
                             .thenCompose(_ -> {
                                 if (held.sizeBytes() == 0) {
                                     throw EtcdException.limitExceeded(
-                                            "the large requests in progress need more than %d bytes of memory; retry, or set a limit"
+                                            "earlier responses are unread, or the large requests in progress need more than %d bytes of memory; retry, or set a limit"
                                                     .formatted(memory.maxBytes()));
                                 }
                                 return readInTurn(request, context, held, deadline);
@@ -189,10 +189,15 @@ final class RangeAssembler {
         }
 
         private CompletableFuture<RangeResponse> continueAfter(KeySpaceResponse page) {
-            if (page.getResumeKey().isEmpty()) {
+            boolean isLast = page.getResumeKey().isEmpty();
+            if (!isLast || held.sizeBytes() > 0) {
+                hold(
+                        page.getSerializedSize()
+                                + ENTRY_OVERHEAD_BYTES * page.getRange().getKvsCount());
+            }
+            if (isLast) {
                 return finishWhenSendable();
             }
-            hold(page.getSerializedSize() + ENTRY_OVERHEAD_BYTES * page.getRange().getKvsCount());
             RangeRequest.Builder rest =
                     request.toBuilder().setKey(page.getResumeKey()).setRevision(revision);
             if (request.getLimit() > 0) {

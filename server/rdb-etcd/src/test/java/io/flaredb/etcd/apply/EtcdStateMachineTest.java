@@ -370,6 +370,14 @@ class EtcdStateMachineTest {
     }
 
     @Test
+    void entryEndsALeaseOnlyOnce() {
+        var revoke = request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7));
+
+        assertThatThrownBy(() -> applyEntry(grant(7), revoke, grant(7), revoke))
+                .isInstanceOf(BlockedException.class);
+    }
+
+    @Test
     void expirySparesALeaseThatWasRenewedMeanwhile() {
         apply(grant(7));
         timeMillis += 9_000;

@@ -312,7 +312,7 @@ class EtcdAccessTest {
         var client =
                 new KeySpaceClient(
                         forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
-        var memory = new LargeRequestMemory(5 << 20);
+        var memory = new LargeRequestMemory(6 << 20);
         var all = range("list/", "list0").build();
         var context = KeySpaceClient.asNode(Duration.ofMinutes(1));
 
@@ -323,10 +323,12 @@ class EtcdAccessTest {
 
         assertThat(lists).allMatch(list -> list.join().getKvsCount() == 5);
         assertThat(memory.usedBytes()).isZero();
+        // The last page counts too.
         assertThatThrownBy(
-                        new RangeAssembler(client, new LargeRequestMemory(1_000)).read(all, context)
+                        new RangeAssembler(client, new LargeRequestMemory(5_000_000))
+                                        .read(all, context)
                                 ::join)
-                .hasMessageContaining("more than 1000 bytes");
+                .hasMessageContaining("more than 5000000 bytes");
 
         // A client that stops reading loses its memory, and is served when it continues.
         AtomicBoolean hasStalled = new AtomicBoolean();
