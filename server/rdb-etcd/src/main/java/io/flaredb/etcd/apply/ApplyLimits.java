@@ -15,7 +15,8 @@ import io.flaredb.etcd.mvcc.Payloads;
  * @param responseReadBytes the cost of the reads for the responses of a batch; further ones are
  *     left to a replay
  * @param sweepChanges the changes that one step of a sweep reads
- * @param sweepBytes the size of these changes
+ * @param sweepBytes the size of these changes, and the memory for one step that deletes further
+ *     keys of an ended lease
  * @param leases the maximum number of leases in a key space
  */
 record ApplyLimits(

@@ -125,13 +125,18 @@ final class EtcdLeases {
 
     /**
      * Ends a lease, and deletes its keys in one revision. If they exceed a whole allowance, later
-     * entries delete the rest. Returns false, without a change, if the keys need a new allowance.
+     * entries delete the rest in small steps. Returns false, without a change, if the keys need a
+     * new allowance.
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
         EntryAllowance allowance = update.allowance();
         if (!allowance.tryScanLease(id)) {
             return false;
         }
+        long maxBytes =
+                MvccReader.hasEnded(lease)
+                        ? Math.min(allowance.remainingBytes(), update.limits().sweepBytes())
+                        : allowance.remainingBytes();
         List<ByteString> keys = new ArrayList<>();
         long[] sizeBytes = {0};
         update.reader()
@@ -140,9 +145,9 @@ final class EtcdLeases {
                         key -> {
                             keys.add(key);
                             sizeBytes[0] += TxnRunner.costOfDeleting(key);
-                            return sizeBytes[0] <= allowance.remainingBytes();
+                            return sizeBytes[0] <= maxBytes;
                         });
-        boolean isComplete = keys.isEmpty() || sizeBytes[0] <= allowance.remainingBytes();
+        boolean isComplete = keys.isEmpty() || sizeBytes[0] <= maxBytes;
         if (!isComplete && allowance.hasUsedMemory()) {
             allowance.exhaust(); // or each further command could repeat the scan
 
@@ -151,10 +156,11 @@ final class EtcdLeases {
         allowance.use(sizeBytes[0]);
         delete(keys);
         if (isComplete) {
-            update.writer().deleteLease(id);
+            update.writer().deleteLease(id, lease);
             update.countLease(lease.owner(), -1);
         } else {
             update.writer().putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
+            update.writer().putLastDeletedKey(id, keys.getLast());
         }
         return true;
     }

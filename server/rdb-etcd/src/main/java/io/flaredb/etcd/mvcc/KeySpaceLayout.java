@@ -19,6 +19,7 @@ import java.nio.charset.StandardCharsets;
  * <pre>
  * 'a' [lease i64][key]             empty: the key is attached to the lease
  * 'c' [revision i64][ordinal i32]  KeyChange: the history, including small values
+ * 'e' [lease i64]                  the last deleted key of an ended lease that has more
  * 'h' [key]                        KeyChange without key and value: the key's last change
  * 'l' [lease i64]                  LeaseRecord
  * 'o' [user]                       Int64Value: the number of the user's leases
@@ -32,6 +33,7 @@ public record KeySpaceLayout(Namespace namespace) {
 
     private static final byte ATTACHMENT = 'a';
     private static final byte CHANGE = 'c';
+    private static final byte ENDED_LEASE = 'e';
     private static final byte HEAD = 'h';
     private static final byte LEASE = 'l';
     private static final byte OWNER = 'o';
@@ -117,6 +119,10 @@ public record KeySpaceLayout(Namespace namespace) {
         return finish(start(LEASE, Long.BYTES).putLong(id));
     }
 
+    public Bytes lastDeletedKey(long lease) {
+        return finish(start(ENDED_LEASE, Long.BYTES).putLong(lease));
+    }
+
     public Bytes leaseCount(String owner) {
         byte[] name = owner.getBytes(StandardCharsets.UTF_8);
         return finish(start(OWNER, name.length).put(name));
@@ -157,6 +163,7 @@ public record KeySpaceLayout(Namespace namespace) {
                                 yield isValid(change)
                                         && stored.equals(change(ChangePosition.of(change)));
                             }
+                            case ENDED_LEASE -> restBytes == Long.BYTES;
                             case HEAD -> isValid(MvccReader.parse(KeyChange.parser(), content));
                             case OWNER ->
                                     MvccReader.parse(Int64Value.parser(), content).getValue() > 0;
@@ -187,8 +194,10 @@ public record KeySpaceLayout(Namespace namespace) {
         return finish(out);
     }
 
-    public KeyRange attachments(long lease) {
-        return KeyRange.startingWith(attachment(lease, ByteString.EMPTY));
+    public KeyRange attachments(long lease, ByteString fromKey) {
+        return new KeyRange(
+                attachment(lease, fromKey),
+                KeyRange.startingWith(attachment(lease, ByteString.EMPTY)).endExclusive());
     }
 
     public ByteString keyOfAttachment(Bytes attachment) {

@@ -267,8 +267,11 @@ public final class MvccReader {
 
     /** Visits the keys of a lease in order, until the visitor returns false. */
     public void scanAttachedKeys(long lease, Predicate<ByteString> visitor) {
+        byte[] deleted = storage.get(layout.lastDeletedKey(lease));
+        ByteString from = deleted == null ? ByteString.EMPTY : ByteString.copyFrom(deleted);
         storage.scan(
-                layout.attachments(lease), (key, _) -> visitor.test(layout.keyOfAttachment(key)));
+                layout.attachments(lease, from),
+                (key, _) -> visitor.test(layout.keyOfAttachment(key)));
     }
 
     /** Decodes the entry {@link KeySpaceLayout#state}. */

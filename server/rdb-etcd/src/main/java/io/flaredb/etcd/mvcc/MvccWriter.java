@@ -130,9 +130,19 @@ public final class MvccWriter {
         }
     }
 
-    /** Deletes the record of a lease that has no keys. */
-    public void deleteLease(long id) {
+    /**
+     * Lets the next scan of an ended lease's keys start behind the tombstones of the deleted ones.
+     */
+    public void putLastDeletedKey(long lease, ByteString key) {
+        batch.put(layout.lastDeletedKey(lease), key.toByteArray());
+    }
+
+    /** Deletes the records of a lease that has no keys. */
+    public void deleteLease(long id, LeaseRecord lease) {
         batch.delete(layout.lease(id));
+        if (MvccReader.hasEnded(lease)) {
+            batch.delete(layout.lastDeletedKey(id));
+        }
     }
 
     /**

@@ -358,14 +358,37 @@ class EtcdStateMachineTest {
     @Test
     void laterEntriesDeleteTheKeysOfALargeLease() {
         apply(grant(7));
-        putKeys(7, "a", "b", "c", "d", "e", "f");
+        putKeys(7, "a", "b", "c", "d", "e", "f", "g");
 
         apply(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
 
-        assertThat(read(state().getRevision())).containsExactly("e=", "f=");
+        assertThat(read(state().getRevision())).containsExactly("e=", "f=", "g=");
         assertThat(apply(renew(7)).getRenewedLeases().getTtlsList()).containsExactly(0L);
         apply(expire(7));
+        assertThat(read(state().getRevision())).containsExactly("g=");
+        apply(expire(7));
         assertThat(read(state().getRevision())).isEmpty();
+        assertThat(reader().lease(7)).isNull();
+
+        apply(grant(7)); // starts at the first key again
+        putKeys(7, "a");
+        apply(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+        assertThat(read(state().getRevision())).isEmpty();
+    }
+
+    @Test
+    void endedLeaseIsNotScannedFromItsFirstKeyAgain() {
+        apply(grant(7));
+        putKeys(7, "a", "b", "c", "d", "e");
+        apply(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            // Stands in for a tombstone. A scan that reached it would report corruption.
+            batch.extensions().put(LAYOUT.attachment(7, ByteString.copyFromUtf8("a")), new byte[0]);
+            batch.commit();
+        }
+
+        apply(expire(7));
+
         assertThat(reader().lease(7)).isNull();
     }
 
