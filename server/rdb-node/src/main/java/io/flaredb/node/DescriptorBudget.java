@@ -1,6 +1,7 @@
 package io.flaredb.node;
 
 import com.sun.management.UnixOperatingSystemMXBean;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import java.lang.management.ManagementFactory;
@@ -15,10 +16,10 @@ import org.jspecify.annotations.Nullable;
  * @param files the descriptor limit and the storage engine's shares of it
  * @param openAtStart the number of descriptors that are open before any server starts
  * @param cores the number of CPU cores, which determines the number of event loops
- * @param heapBytes the maximum heap size
+ * @param messageBytes the size of {@link HeapBudget#CLIENT_MESSAGES}
  */
 public record DescriptorBudget(
-        OpenFileLimits files, int openAtStart, int cores, long heapBytes, Servers servers) {
+        OpenFileLimits files, int openAtStart, int cores, long messageBytes, Servers servers) {
     /** Below this limit, a store with much data or many clients is slowed down or rejects some. */
     static final int RECOMMENDED_LIMIT = 4_096;
 
@@ -31,8 +32,8 @@ public record DescriptorBudget(
     /** The event loops of a store's outgoing connections. */
     private static final int CHANNEL_FILES_PER_CORE = 7;
 
-    /** A connection with a few streams uses about a sixth of this. */
-    private static final int HEAP_BYTES_PER_CLIENT = 128 << 10;
+    /** Corresponds to 128 KiB of heap, of which a connection with a few streams uses a sixth. */
+    private static final int MESSAGE_BYTES_PER_CLIENT = 8 << 10;
 
     private static final int MIN_SPARE_FILES = 32;
     private static final int MIN_CLIENTS = 4;
@@ -60,7 +61,7 @@ public record DescriptorBudget(
                 OpenFileLimits.ofThisProcess(),
                 (int) Math.max(0, open),
                 Runtime.getRuntime().availableProcessors(),
-                Runtime.getRuntime().maxMemory(),
+                HeapBudget.CLIENT_MESSAGES.bytes(),
                 servers);
     }
 
@@ -82,7 +83,7 @@ public record DescriptorBudget(
                                         MIN_CLIENTS,
                                         Math.min(
                                                 perServer - reserved,
-                                                heapBytes / HEAP_BYTES_PER_CLIENT)),
+                                                messageBytes / MESSAGE_BYTES_PER_CLIENT)),
                 reserved);
     }
 

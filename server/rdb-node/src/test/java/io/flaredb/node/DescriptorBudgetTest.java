@@ -28,7 +28,7 @@ class DescriptorBudgetTest {
     void smallHeapLowersTheDefaultLimit() {
         var budget =
                 new DescriptorBudget(
-                        new OpenFileLimits(1 << 20), OPEN_AT_START, 2, 512 << 20, Servers.NODE);
+                        new OpenFileLimits(1 << 20), OPEN_AT_START, 2, 32 << 20, Servers.NODE);
 
         assertThat(budget.limits(null).clients()).isEqualTo(4_096);
         assertThat(budget.limits(5_000).clients()).isEqualTo(5_000);
