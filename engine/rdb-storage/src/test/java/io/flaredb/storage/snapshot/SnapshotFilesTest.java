@@ -79,6 +79,16 @@ class SnapshotFilesTest extends EngineFixture {
     }
 
     @Test
+    void splitsFilesByTheUncompressedSizeOfTheirKeys() {
+        String prefix = "c".repeat(4_000);
+        for (int i = 1; i <= 17_500; i++) {
+            apply(engine, i, putting(prefix + i, ""));
+        }
+
+        assertThat(exported(B_TO_D).files().values()).anyMatch(files -> files.size() == 2);
+    }
+
+    @Test
     void installReplacesOnlyTheRegionsData() {
         apply(
                 engine,

@@ -34,14 +34,18 @@ import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.kv.apply.KvStateMachine;
+import io.flaredb.kv.apply.KvStateMachine.CommittedEntry;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -51,6 +55,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -415,6 +420,38 @@ class EtcdStateMachineTest {
         assertThat(reader().lease(7)).isNull();
     }
 
+    /** Later entries would have to skip the uncommitted deletions in each of their scans. */
+    @Test
+    void entryThatDetachesManyKeysEndsItsApplyBatch() {
+        limits = ApplyLimits.DEFAULT;
+        apply(grant(7));
+        putKeys(7, IntStream.range(0, 300).mapToObj(i -> "k" + i).toArray(String[]::new));
+        List<Long> committed = new ArrayList<>();
+        var machine =
+                new KvStateMachine(
+                        engine.replicas(),
+                        REGION,
+                        new RegionBounds(1, KeyRange.ALL),
+                        (state, _) -> committed.add(state.appliedIndex()));
+        var deletion = new RaftCommand.Write(commandOf(request().setDeleteRange(delete("k", "l"))));
+
+        machine.apply(
+                List.of(
+                        new CommittedEntry(index + 1, new RaftCommand.MarkWatched()),
+                        new CommittedEntry(index + 2, deletion),
+                        new CommittedEntry(index + 3, deletion),
+                        new CommittedEntry(index + 4, deletion)),
+                new KvStateMachine.AdminHandler() {
+                    @Override
+                    public void updateRegion(Bytes descriptor) {}
+
+                    @Override
+                    public void computeHash(long checkId, long entryIndex) {}
+                });
+
+        assertThat(committed).endsWith(index + 2, index + 4);
+    }
+
     @Test
     void limitsTheNumberOfLeases() {
         apply(grant(1));
@@ -500,15 +537,7 @@ class EtcdStateMachineTest {
             var executor = new EtcdStateMachine(limits).newExecutor(batch);
             List<KeySpaceResponse> responses = new ArrayList<>();
             for (KeySpaceRequest.Builder request : requests) {
-                Bytes payload = Bytes.wrap(request.build().toByteArray());
-                CommandResult.Opaque result =
-                        executor.execute(
-                                index,
-                                new Command.Extension(
-                                        LAYOUT.namespace(),
-                                        Command.Extension.Kind.WRITE,
-                                        true,
-                                        payload));
+                CommandResult.Opaque result = executor.execute(index, commandOf(request));
                 Bytes response = result.details().isEmpty() ? result.retained() : result.details();
                 responses.add(
                         Payloads.parse(KeySpaceResponse.parser(), ByteStrings.toProto(response)));
@@ -517,6 +546,14 @@ class EtcdStateMachineTest {
             executor.close();
             return responses;
         }
+    }
+
+    private static Command.Extension commandOf(KeySpaceRequest.Builder request) {
+        return new Command.Extension(
+                LAYOUT.namespace(),
+                Command.Extension.Kind.WRITE,
+                true,
+                Bytes.wrap(request.build().toByteArray()));
     }
 
     private MvccReader reader() {
