@@ -29,7 +29,7 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget) {
         return ServerCalls.asyncUnaryCall((request, observer) -> {
             var call =
                     new UnaryResponder<>(
-                            (ServerCallStreamObserver<R>) observer, loops.current(), budget);
+                            (ServerCallStreamObserver<R>) observer, loops.current(), budget, "");
             Futures.started(() -> method.call(checkSize(request), call))
                     .whenComplete((response, error) -> {
                         if (error == null) {

@@ -61,7 +61,8 @@ public final class KvService implements BindableService {
                             new UnaryResponder<>(
                                     (ServerCallStreamObserver<R>) observer,
                                     loops.current(),
-                                    responseBudget);
+                                    responseBudget,
+                                    method.context(request).getOnBehalfOf());
                     handler.execute(method, request, call, call);
                 }));
     }

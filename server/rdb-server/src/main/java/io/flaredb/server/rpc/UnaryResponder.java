@@ -36,12 +36,19 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
     /**
      * Must be called on the call's event loop while gRPC is starting the call, because it installs
      * the call's handlers.
+     *
+     * @param onBehalfOf the user that the request names, or an empty string. If a node has sent the
+     *     request, the response counts against that user's share of the budget
      */
     public UnaryResponder(
-            ServerCallStreamObserver<R> call, Executor loop, ResponseMemoryBudget budget) {
+            ServerCallStreamObserver<R> call,
+            Executor loop,
+            ResponseMemoryBudget budget,
+            String onBehalfOf) {
         this.loop = loop;
         this.call = call;
-        this.budget = budget.shareOf(caller);
+        boolean isForwarded = caller.kind() == CallerIdentity.Kind.NODE && !onBehalfOf.isEmpty();
+        this.budget = budget.shareOf(isForwarded ? CallerIdentity.user(onBehalfOf) : caller);
         call.setOnCloseHandler(this::onClosed);
         call.setOnCancelHandler(this::onClosed);
     }

@@ -45,9 +45,9 @@ class AbandonedReadTest {
         FakeCall<RawGetResponse> waiting = new FakeCall<>();
 
         assertSkipsOnlyCancelledRead(
-                new UnaryResponder<>(cancelled, Runnable::run, new ResponseMemoryBudget(1)),
+                new UnaryResponder<>(cancelled, Runnable::run, new ResponseMemoryBudget(1), ""),
                 cancelled,
-                new UnaryResponder<>(waiting, Runnable::run, new ResponseMemoryBudget(1)));
+                new UnaryResponder<>(waiting, Runnable::run, new ResponseMemoryBudget(1), ""));
     }
 
     @Test

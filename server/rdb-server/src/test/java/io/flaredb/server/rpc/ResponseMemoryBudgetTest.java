@@ -6,9 +6,11 @@ import com.google.protobuf.ByteString;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.RawGetResponse;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.grpc.Context;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -75,5 +77,24 @@ class ResponseMemoryBudgetTest {
         assertThat(other.hasResponseCapacity()).isTrue();
         slowStream.send(large());
         assertThat(other.hasResponseCapacity()).isTrue();
+    }
+
+    @Test
+    void forwardedResponsesOfOneUserLeaveCapacityForAnother() throws Exception {
+        var alice = unaryCall(CallerIdentity.NODE, "alice");
+        alice.respond(large());
+
+        assertThat(unaryCall(CallerIdentity.NODE, "bob").hasResponseCapacity()).isTrue();
+        assertThat(unaryCall(CallerIdentity.user("alice"), "").hasResponseCapacity()).isFalse();
+        assertThat(unaryCall(CallerIdentity.user("alice"), "bob").hasResponseCapacity()).isFalse();
+        assertThat(alice.hasResponseCapacity()).isFalse();
+    }
+
+    private UnaryResponder<BatchResponse> unaryCall(CallerIdentity sender, String onBehalfOf)
+            throws Exception {
+        return sender.attachTo(Context.ROOT)
+                .call(() ->
+                        new UnaryResponder<>(
+                                new FakeCall<BatchResponse>(), Runnable::run, budget, onBehalfOf));
     }
 }
