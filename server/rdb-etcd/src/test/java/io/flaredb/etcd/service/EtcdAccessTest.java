@@ -358,6 +358,21 @@ class EtcdAccessTest {
         assertThat(stalled.join().getKvsCount()).isEqualTo(5);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void smallGetIsServedWhileUnsentResponsesFillTheBudget(boolean forwarded) {
+        var kv = KVGrpc.newBlockingStub(connect(forwarded, ca.client("bob").channelCredentials()));
+        kv.put(put("app/small", "v").build());
+        var budget = space.cluster().store().responseBudget();
+
+        budget.reserve(1L << 40);
+        try {
+            assertThat(kv.range(get("app/small").build()).getKvsList()).hasSize(1);
+        } finally {
+            budget.release(1L << 40);
+        }
+    }
+
     @Test
     void tokenFromOneNodeWorksOnAnotherUntilItIsRevoked() {
         IssuedToken issued = admin.auth().createToken("alice");
