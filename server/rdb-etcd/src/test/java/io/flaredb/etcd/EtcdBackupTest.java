@@ -132,7 +132,7 @@ class EtcdBackupTest {
         assertThat(target.all().getKvsList().equals(expected)).as("the keys are equal").isTrue();
         assertThat(target.db.raw().get(Bytes.utf8("raw"))).isPresent();
         long restored = target.revision();
-        assertThat(restored).isGreaterThan(lost + 1_000_000_000).isLessThan(1L << 53);
+        assertThat(restored).isGreaterThan(lost + 1_000_000_000).isLessThan((long) 1e14);
         assertThatThrownBy(() -> target.etcd.kv().range(get("a").setRevision(restored - 1).build()))
                 .hasMessageContaining("has been compacted");
         var lease =

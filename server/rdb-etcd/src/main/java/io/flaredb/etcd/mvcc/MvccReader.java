@@ -42,11 +42,17 @@ public final class MvccReader {
     private static final KeySpaceState INITIAL =
             KeySpaceState.newBuilder().setRevision(1).setCompactRevision(-1).build();
 
+    /** Scales a version base, which is a timestamp, to 128,000 revisions per second. */
+    private static final int VERSION_BASE_SHIFT = 11;
+
     /**
-     * Scales a version base to revisions. A restore sets the base to a timestamp, and the result
-     * stays below 2^53, which JavaScript's numbers can hold.
+     * The scaled timestamp of 2025-01-01. Revisions counted from it have at most 14 digits until
+     * 2049. Lua's JSON library rounds longer numbers.
      */
-    private static final int VERSION_BASE_SHIFT = 8;
+    private static final long EPOCH = 1_735_689_600L * 128_000;
+
+    /** The revisions that are skipped if the timestamps have not followed the real time. */
+    private static final long MARGIN = 1L << 30;
 
     private final ExtensionReader storage;
     private final KeySpaceLayout layout;
@@ -88,10 +94,10 @@ public final class MvccReader {
         if (Long.compareUnsigned(versionBase, state.getVersionBase()) <= 0) {
             return state;
         }
-        long revision =
-                state.getRevision()
-                        + Math.max(
-                                1, (versionBase - state.getVersionBase()) >>> VERSION_BASE_SHIFT);
+        // This bound does not depend on the backup, so backups can be restored in any order.
+        long unreached = state.getImportRevision() + (versionBase >>> VERSION_BASE_SHIFT) - EPOCH;
+        long elapsed = (versionBase - state.getVersionBase()) >>> VERSION_BASE_SHIFT;
+        long revision = Math.max(unreached, state.getRevision() + Math.clamp(elapsed, 1, MARGIN));
         return state.toBuilder()
                 .setRevision(revision)
                 .setCompactRevision(revision)

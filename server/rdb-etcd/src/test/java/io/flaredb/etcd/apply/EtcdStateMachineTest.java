@@ -48,6 +48,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -482,16 +483,41 @@ class EtcdStateMachineTest {
     @Test
     void raisedVersionBaseSkipsRevisionsAndCompacts() {
         putKeys(0, "a");
-        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
-            batch.raiseVersionBase(1L << 40);
-            batch.commit();
-        }
-        long skipped = state().getRevision();
+        long skipped = revisionAfterRestoreAt("2027-01-01T00:00:00Z");
 
         assertThat(skipped).isGreaterThan(1L << 31).isEqualTo(state().getCompactRevision());
         assertThat(apply(request().setPut(put("b", ""))).getRevision()).isEqualTo(skipped + 1);
         assertThat(state().getCompactRevision()).isEqualTo(skipped);
         assertThat(read(skipped)).containsExactly("a=");
+    }
+
+    @Test
+    void revisionAfterARestoreHasAtMostFourteenDigits() {
+        putKeys(0, "a");
+
+        assertThat(revisionAfterRestoreAt("2048-01-01T00:00:00Z")).isLessThan((long) 1e14);
+    }
+
+    @Test
+    void everyRestoreSkipsTheRevisionsThatCouldHaveBeenWrittenSinceTheLast() {
+        long first = revisionAfterRestoreAt("2027-01-01T00:00:00Z");
+        putKeys(0, "a");
+
+        assertThat(revisionAfterRestoreAt("2027-01-02T00:00:00Z"))
+                .isGreaterThan(first + 86_400 * 100_000L);
+    }
+
+    @Test
+    void restoreSkipsRevisionsEvenIfTheClockIsYearsBehind() {
+        assertThat(revisionAfterRestoreAt("2001-01-01T00:00:00Z")).isGreaterThan(1_000_000_000);
+    }
+
+    private long revisionAfterRestoreAt(String time) {
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            batch.raiseVersionBase(Instant.parse(time).toEpochMilli() << 18);
+            batch.commit();
+        }
+        return state().getRevision();
     }
 
     private static KeySpaceRequest.Builder request() {
