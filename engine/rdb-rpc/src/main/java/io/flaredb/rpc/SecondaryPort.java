@@ -1,6 +1,8 @@
 package io.flaredb.rpc;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.PeerCertificate;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.Attributes;
@@ -14,6 +16,7 @@ import io.grpc.ServerInterceptors;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.ServerTransportFilter;
 import io.grpc.Status;
+import io.grpc.TlsServerCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandler;
@@ -22,13 +25,14 @@ import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A further port of an {@link RpcServer}, for the clients of another system. It serves gRPC and
- * HTTP/1. It shares the server's event loops, certificates, connection limits and memory limit, so
- * a process needs no larger budgets for it.
+ * HTTP/1. It shares the server's event loops, connection limits and memory limit, so a process
+ * needs no larger budgets for it.
  *
  * <p>Unlike the server's own port, it accepts compressed requests, and keeps idle connections that
  * have made no call. Handlers must not block. Thread-safe.
@@ -49,7 +53,17 @@ public final class SecondaryPort implements AutoCloseable {
         List<ChannelHandler> handlers(Attributes transport, List<ServerInterceptor> interceptors);
     }
 
+    /**
+     * The TLS of a port that does not use the server's certificates. Its handshake requires a
+     * client certificate.
+     *
+     * @param client the identity of every client, whatever names its certificate has
+     */
+    public record DedicatedTls(TlsFiles files, CallerIdentity client) {}
+
     private final ConnectionLimiter connections;
+    private final boolean needsCertificate;
+    private final @Nullable Future<?> certificateChecks;
     private final @Nullable TlsConnectionGuard tls;
     private final @Nullable SslContext tlsContext;
     private final HttpProtocol http;
@@ -65,6 +79,7 @@ public final class SecondaryPort implements AutoCloseable {
      * Starts to listen. The health service reports NOT_SERVING until {@link #becomeReady}.
      *
      * @param listen port 0 selects a free port
+     * @param dedicatedTls null for the server's TLS, if it has any
      * @param authenticator replaces the server's access rules, also for the health service
      * @param grace how long {@link #close()} waits for in-flight calls
      * @throws CannotListenException if the address is in use, is not local, or cannot be resolved
@@ -72,13 +87,21 @@ public final class SecondaryPort implements AutoCloseable {
     public SecondaryPort(
             RpcServer primary,
             HostAndPort listen,
+            @Nullable DedicatedTls dedicatedTls,
             List<? extends BindableService> services,
             ServerInterceptor authenticator,
             HttpProtocol http,
             Duration grace) {
         ServerEnvironment environment = primary.environment();
         this.connections = primary.connections();
-        this.tls = primary.tls();
+        this.needsCertificate = dedicatedTls != null;
+        this.tls =
+                dedicatedTls == null
+                        ? primary.tls()
+                        : new TlsConnectionGuard(
+                                dedicatedTls.files(),
+                                (TlsServerCredentials) dedicatedTls.files().serverCredentials(),
+                                primary.audit());
         this.http = http;
         this.grace = grace;
         if (tls == null
@@ -90,7 +113,10 @@ public final class SecondaryPort implements AutoCloseable {
                 List.of(
                         connections.lookup(),
                         new SessionReader(),
-                        PeerCertificate.reader(environment.accessControl()));
+                        dedicatedTls == null
+                                ? PeerCertificate.reader(environment.accessControl())
+                                : PeerCertificate.reader(
+                                        environment.accessControl(), _ -> dedicatedTls.client()));
         interceptors = List.of(connections.admission(), authenticator);
         health = new HealthReporter(environment.clock()::nanoTime);
 
@@ -128,12 +154,17 @@ public final class SecondaryPort implements AutoCloseable {
             throw CannotListenException.of(listen, e);
         }
         address = listen.withPort(server.getPort());
+        certificateChecks = tls != null && needsCertificate ? tls.start(primary.loops()) : null;
     }
 
     private void onAccepted(Channel channel) {
         if (tls != null && tlsContext != null) {
             tls.add(channel);
-            channel.pipeline().addLast(tlsContext.newHandler(channel.alloc()));
+            SslHandler handler = tlsContext.newHandler(channel.alloc());
+            if (needsCertificate) {
+                handler.engine().setNeedClientAuth(true);
+            }
+            channel.pipeline().addLast(handler);
         }
         channel.pipeline()
                 .addLast(
@@ -175,6 +206,9 @@ public final class SecondaryPort implements AutoCloseable {
     public void close() {
         stopAccepting();
         RpcServer.awaitTermination(server, grace);
+        if (certificateChecks != null) {
+            certificateChecks.cancel(false);
+        }
     }
 
     /** Sets the attribute that gRPC sets if it handles TLS itself. */

@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
 import com.google.common.base.Throwables;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.net.connect.TlsFailure;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.net.tls.TlsMaterial;
@@ -40,6 +41,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
@@ -75,7 +77,7 @@ final class TlsConnectionGuard {
     private final Set<Peer> peers = ConcurrentHashMap.newKeySet();
     private final LogRateLimiter warnings = new LogRateLimiter();
 
-    private TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
+    TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
         this.files = files;
         this.source = credentials;
         this.credentials =
@@ -158,8 +160,9 @@ final class TlsConnectionGuard {
     }
 
     /** Checks the connections periodically until the event loops close. */
-    void start(EventLoops loops) {
-        loops.group().scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS);
+    @CanIgnoreReturnValue
+    Future<?> start(EventLoops loops) {
+        return loops.group().scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS);
     }
 
     private void closeOutdated() {

@@ -21,8 +21,11 @@ import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.etcd.watch.EtcdWatchService;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreServer;
@@ -54,7 +57,12 @@ public final class EtcdServer implements AutoCloseable {
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
 
     private EtcdServer(
-            StoreServer store, String name, HostAndPort address, GatewayLimits gatewayLimits) {
+            StoreServer store,
+            String name,
+            HostAndPort address,
+            EtcdServerOptions options,
+            GatewayLimits gatewayLimits) {
+        TlsFiles tls = options.tls();
         node = store.node();
         namespace = namespaceOf(name);
         KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
@@ -73,7 +81,10 @@ public final class EtcdServer implements AutoCloseable {
                         kv,
                         members,
                         new EtcdMaintenanceService(keySpace, binder),
-                        new EtcdAuthService(environment.accessControl(), keySpace, binder),
+                        new EtcdAuthService(
+                                tls == null ? environment.accessControl() : AccessControl.DISABLED,
+                                keySpace,
+                                binder),
                         terminator.guard(leases),
                         new EtcdLockService(recipes),
                         terminator.guard(new EtcdElectionService(recipes)),
@@ -83,6 +94,10 @@ public final class EtcdServer implements AutoCloseable {
                 new SecondaryPort(
                         store.rpc(),
                         address,
+                        tls == null
+                                ? null
+                                : new SecondaryPort.DedicatedTls(
+                                        tls, CallerIdentity.ownerOf(namespace)),
                         services,
                         authenticator,
                         new JsonGateway(
@@ -93,7 +108,7 @@ public final class EtcdServer implements AutoCloseable {
                                 gatewayLimits),
                         STOP_GRACE);
         try {
-            members.publish(server.address());
+            members.publish(clientUrl(store, options));
         } catch (IllegalArgumentException e) {
             server.close();
             throw e;
@@ -109,13 +124,25 @@ public final class EtcdServer implements AutoCloseable {
      * @throws io.flaredb.rpc.CannotListenException if the address is in use
      */
     public static EtcdServer start(StoreServer store, String name, HostAndPort address) {
-        return start(store, name, address, GatewayLimits.DEFAULT);
+        return start(store, name, address, EtcdServerOptions.DEFAULT);
+    }
+
+    /**
+     * Like {@link #start(StoreServer, String, HostAndPort)}, with other than the default settings.
+     */
+    public static EtcdServer start(
+            StoreServer store, String name, HostAndPort address, EtcdServerOptions options) {
+        return start(store, name, address, options, GatewayLimits.DEFAULT);
     }
 
     /** Starts a server with custom limits. Visible for tests. */
     static EtcdServer start(
-            StoreServer store, String name, HostAndPort address, GatewayLimits gatewayLimits) {
-        EtcdServer started = new EtcdServer(store, name, address, gatewayLimits);
+            StoreServer store,
+            String name,
+            HostAndPort address,
+            EtcdServerOptions options,
+            GatewayLimits gatewayLimits) {
+        EtcdServer started = new EtcdServer(store, name, address, options, gatewayLimits);
         started.isolate();
         started.isolated
                 .copy()
@@ -132,6 +159,14 @@ public final class EtcdServer implements AutoCloseable {
      */
     public static Namespace namespaceOf(String name) {
         return Namespace.of(KeySpaceLayout.TYPE, name);
+    }
+
+    private String clientUrl(StoreServer store, EtcdServerOptions options) {
+        HostAndPort listen = server.address();
+        boolean hasTls =
+                options.tls() != null || store.options().environment().accessControl().isEnabled();
+        return (hasTls ? "https://" : "http://")
+                + (listen.isWildcard() ? store.address().withPort(listen.port()) : listen);
     }
 
     private void isolate() {

@@ -62,7 +62,12 @@ public final class TestKeySpace implements AutoCloseable {
 
     /** Serves the key space on a further port, which the caller closes. */
     public EtcdServer serve(GatewayLimits limits) {
-        return EtcdServer.start(cluster.store(), EtcdServer.DEFAULT_NAME, ANY_PORT, limits);
+        return EtcdServer.start(
+                cluster.store(),
+                EtcdServer.DEFAULT_NAME,
+                ANY_PORT,
+                EtcdServerOptions.DEFAULT,
+                limits);
     }
 
     public DevServer cluster() {

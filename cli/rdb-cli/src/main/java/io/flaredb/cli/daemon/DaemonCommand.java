@@ -20,8 +20,9 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -177,19 +178,24 @@ public abstract class DaemonCommand implements Callable<Integer> {
     /** Returns the addresses of the gRPC servers that this command starts. */
     protected abstract List<ServerAddress> addresses();
 
-    /** Returns the listen addresses of the further ports of those servers. */
-    protected Collection<HostAndPort> secondaryAddresses() {
-        return List.of();
+    /** Returns the options of the etcd ports, or null if the command has none. */
+    protected @Nullable EtcdOptions etcdOptions() {
+        return null;
     }
 
     private void checkSecurity(List<ServerAddress> addresses) {
+        EtcdOptions etcd = etcdOptions();
         security.check(
                 Streams.concat(
                                 addresses.stream().map(ServerAddress::listen),
-                                secondaryAddresses().stream(),
+                                Stream.ofNullable(etcd)
+                                        .flatMap(EtcdOptions::addressesWithoutOwnTls),
                                 Stream.ofNullable(http.address()))
                         .toList(),
                 addresses.stream().map(ServerAddress::advertised).toList());
+        if (etcd != null) {
+            etcd.loadTls(security);
+        }
     }
 
     /** Rejects client options before the subcommand, which would otherwise be silently ignored. */
@@ -230,8 +236,16 @@ public abstract class DaemonCommand implements Callable<Integer> {
         if (monitoring != null) {
             environment = monitoring.environment();
         }
+        Map<String, TlsFiles> monitored = new HashMap<>();
         if (files != null) {
-            certificates = new CertificateMonitor(files, environment.meterRegistry());
+            monitored.put("", files);
+        }
+        EtcdOptions etcd = etcdOptions();
+        if (etcd != null) {
+            etcd.tlsFiles().forEach((name, own) -> monitored.put("etcd/" + name + '/', own));
+        }
+        if (!monitored.isEmpty()) {
+            certificates = new CertificateMonitor(monitored, environment.meterRegistry());
         }
         return environment;
     }

@@ -1,22 +1,37 @@
 package io.flaredb.cli.daemon;
 
 import com.google.common.collect.Maps;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.tls.SecurityOptions;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.EtcdServerOptions;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.tls.TlsFileException;
+import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.node.tls.DedicatedCertificateCheck;
 import io.flaredb.server.StoreServer;
+import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
+import picocli.CommandLine.TypeConversionException;
 
-/** The option that serves etcd key spaces. */
+/** The options that serve etcd key spaces. Each has one value per key space. Not thread-safe. */
 public final class EtcdOptions {
     private static final String OPTION = "--etcd-addr";
+    private static final String CA = "--etcd-trusted-ca-file";
+    private static final String CERT = "--etcd-cert-file";
+    private static final String KEY = "--etcd-key-file";
 
     @Spec(Spec.Target.MIXEE)
     @SuppressWarnings("NullAway.Init")
@@ -28,6 +43,28 @@ public final class EtcdOptions {
             description =
                     "Serve the etcd v3 API at this address; port 0 selects a free port. Each NAME is a separate key space, and is \"default\" if omitted. Default: off.")
     private @Nullable String addresses;
+
+    @Option(
+            names = CA,
+            paramLabel = "[NAME=]FILE,...",
+            description =
+                    "PEM file with the CAs of a key space's clients. Its port then requires a certificate of these CAs, and any such certificate has full access to this key space and to nothing else. Default: the node's TLS and users.")
+    private @Nullable String caFiles;
+
+    @Option(
+            names = CERT,
+            paramLabel = "[NAME=]FILE,...",
+            description =
+                    "PEM file with the server certificate of a key space that has --etcd-trusted-ca-file.")
+    private @Nullable String certificateFiles;
+
+    @Option(
+            names = KEY,
+            paramLabel = "[NAME=]FILE,...",
+            description = "PEM file with the private key of --etcd-cert-file.")
+    private @Nullable String keyFiles;
+
+    private final Map<String, TlsFiles> tlsFiles = new LinkedHashMap<>();
 
     /** The running servers, in the order of the option. */
     public record Started(Map<String, EtcdServer> servers) {
@@ -49,27 +86,95 @@ public final class EtcdOptions {
 
     /** Returns the address of each key space, or throws a {@link ParameterException}. */
     public Map<String, HostAndPort> parse() {
-        Map<String, HostAndPort> parsed = new LinkedHashMap<>();
-        if (addresses == null) {
+        return parse(OPTION, addresses, HostAndPort::parse);
+    }
+
+    /** Parses a list of {@code [NAME=]VALUE}. */
+    private <T> Map<String, T> parse(
+            String option, @Nullable String list, Function<String, T> converter) {
+        Map<String, T> parsed = new LinkedHashMap<>();
+        if (list == null) {
             return parsed;
         }
         try {
-            for (String item : addresses.split(",", -1)) {
+            for (String item : list.split(",", -1)) {
                 int equals = item.indexOf('=');
                 String name =
                         equals < 0 ? EtcdServer.DEFAULT_NAME : item.substring(0, equals).strip();
                 var _ = EtcdServer.namespaceOf(name);
-                if (parsed.put(name, HostAndPort.parse(item.substring(equals + 1).strip()))
-                        != null) {
+                if (parsed.put(name, converter.apply(item.substring(equals + 1).strip())) != null) {
                     throw new IllegalArgumentException(
-                            "key space \"%s\" occurs twice; give each address its own NAME="
+                            "key space \"%s\" occurs twice; give each value its own NAME="
                                     .formatted(name));
                 }
             }
-        } catch (IllegalArgumentException e) {
-            throw new ParameterException(mixee.commandLine(), OPTION + ": " + e.getMessage(), e);
+        } catch (IllegalArgumentException | TypeConversionException e) {
+            throw new ParameterException(mixee.commandLine(), option + ": " + e.getMessage(), e);
         }
         return parsed;
+    }
+
+    /** Parses an option whose key spaces must have an address. */
+    private <T> Map<String, T> setting(
+            String option, @Nullable String list, Function<String, T> converter) {
+        Map<String, T> values = parse(option, list, converter);
+        for (String name : values.keySet()) {
+            if (!parse().containsKey(name)) {
+                throw new ParameterException(
+                        mixee.commandLine(),
+                        "%s is set for the key space \"%s\", but %s has only %s; use NAME=VALUE"
+                                .formatted(option, name, OPTION, parse().keySet()));
+            }
+        }
+        return values;
+    }
+
+    /** Returns the addresses that have TLS exactly if the node has it. */
+    Stream<HostAndPort> addressesWithoutOwnTls() {
+        Set<String> secured = setting(CA, caFiles, Path::of).keySet();
+        return Maps.filterKeys(parse(), name -> !secured.contains(name)).values().stream();
+    }
+
+    /** Loads the files of the key spaces that have their own CA, after the node's files. */
+    void loadTls(SecurityOptions node) {
+        Map<String, Path> authorities = setting(CA, caFiles, Path::of);
+        Map<String, Path> certificates = setting(CERT, certificateFiles, Path::of);
+        Map<String, Path> keys = setting(KEY, keyFiles, Path::of);
+        for (String name : parse().keySet()) {
+            Path ca = authorities.get(name);
+            Path certificate = certificates.get(name);
+            Path key = keys.get(name);
+            if (ca == null && certificate == null && key == null) {
+                continue;
+            }
+            if (ca == null || certificate == null || key == null) {
+                throw new ParameterException(
+                        mixee.commandLine(),
+                        "key space \"%s\" needs all of %s, %s and %s, or none"
+                                .formatted(name, CA, CERT, KEY));
+            }
+            try {
+                tlsFiles.put(
+                        name,
+                        TlsFiles.loadServer(
+                                ca,
+                                certificate,
+                                key,
+                                node.clock(),
+                                new DedicatedCertificateCheck(ca, certificate, node.files())));
+            } catch (TlsFileException e) {
+                throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
+            }
+        }
+    }
+
+    /** Returns the files that {@link #loadTls} has loaded, by key space. */
+    Map<String, TlsFiles> tlsFiles() {
+        return tlsFiles;
+    }
+
+    private EtcdServerOptions optionsOf(String name) {
+        return new EtcdServerOptions(tlsFiles.get(name));
     }
 
     /** Starts the servers. If that fails, it closes them and the store. */
@@ -77,7 +182,8 @@ public final class EtcdOptions {
         Started started = new Started(new LinkedHashMap<>());
         try {
             parse().forEach((name, address) ->
-                    started.servers().put(name, EtcdServer.start(store, name, address)));
+                    started.servers()
+                            .put(name, EtcdServer.start(store, name, address, optionsOf(name))));
             return started;
         } catch (RuntimeException | Error e) {
             started.close(closeStore);
@@ -85,9 +191,20 @@ public final class EtcdOptions {
         }
     }
 
-    /** Returns the option that makes a child process serve these addresses. */
-    public static List<String> arguments(Map<String, HostAndPort> addresses) {
-        return addresses.isEmpty() ? List.of() : List.of(OPTION + '=' + format(addresses));
+    /**
+     * Returns the options that make a child process serve these addresses with the same settings.
+     */
+    public List<String> arguments(Map<String, HostAndPort> own) {
+        return mixee.options().stream()
+                .filter(option ->
+                        option.longestName().startsWith("--etcd-") && option.getValue() != null)
+                .map(option ->
+                        option.longestName()
+                                + '='
+                                + (option.longestName().equals(OPTION)
+                                        ? format(own)
+                                        : option.<String>getValue()))
+                .toList();
     }
 
     private static String format(Map<String, HostAndPort> addresses) {

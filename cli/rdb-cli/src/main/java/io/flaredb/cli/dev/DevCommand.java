@@ -29,7 +29,6 @@ import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -116,8 +115,8 @@ public final class DevCommand extends DaemonCommand {
     }
 
     @Override
-    protected Collection<HostAndPort> secondaryAddresses() {
-        return etcd.parse().values();
+    protected EtcdOptions etcdOptions() {
+        return etcd;
     }
 
     @Override
@@ -240,7 +239,7 @@ public final class DevCommand extends DaemonCommand {
     /** Gives the nodes consecutive ports for each key space. */
     private List<String> etcdArguments(int node) {
         try {
-            return EtcdOptions.arguments(
+            return etcd.arguments(
                     Maps.transformValues(
                             etcd.parse(), first -> DevAddresses.offset(first, node, nodes)));
         } catch (IllegalArgumentException e) {

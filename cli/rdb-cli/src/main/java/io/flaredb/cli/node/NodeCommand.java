@@ -24,7 +24,6 @@ import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
-import java.util.Collection;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -87,8 +86,8 @@ public final class NodeCommand extends DaemonCommand {
     }
 
     @Override
-    protected Collection<HostAndPort> secondaryAddresses() {
-        return etcd.parse().values();
+    protected EtcdOptions etcdOptions() {
+        return etcd;
     }
 
     @Override

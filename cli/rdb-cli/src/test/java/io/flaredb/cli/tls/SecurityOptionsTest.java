@@ -102,6 +102,33 @@ class SecurityOptionsTest {
                         "--advertise-addr=a.b.invalid:0"));
     }
 
+    @Test
+    void doesNotStartWithAnUnsafeCaForAKeySpace() {
+        Identity server = certificates.server("etcd");
+        List<String> flags =
+                List.of(
+                        "--data-dir=" + data,
+                        "--etcd-trusted-ca-file=" + server.ca(),
+                        "--etcd-cert-file=" + server.cert(),
+                        "--etcd-key-file=" + server.key());
+
+        assertThat(run("dev --etcd-addr=0.0.0.0:0", flags.subList(0, 3)).err())
+                .contains("needs all of");
+        assertThat(run("dev --etcd-addr=a=127.0.0.1:0", flags).err())
+                .contains("--etcd-addr has only [a]");
+        assertThat(run("dev --etcd-addr=0.0.0.0:0,a=0.0.0.0:0", flags).err())
+                .contains("is not a loopback address");
+        assertThat(
+                        run(
+                                        "dev --etcd-addr=0.0.0.0:0",
+                                        concat(
+                                                flags,
+                                                certificates.node().flags().toArray(String[]::new)))
+                                .err())
+                .contains("--tls-ca also trusts the CA");
+        assertThat(data).doesNotExist();
+    }
+
     /** The certificate lacks 127.0.0.1, at which the store reaches the PD of its own process. */
     @Test
     void servesClientsOverTls() throws Exception {
@@ -183,7 +210,7 @@ class SecurityOptionsTest {
                         new NodeCertificateCheck(
                                 node.ca(), node.cert(), List.of("DB1.example.com"), _ -> true));
         SimpleMeterRegistry registry = new SimpleMeterRegistry();
-        try (CertificateMonitor _ = new CertificateMonitor(files, registry)) {
+        try (CertificateMonitor _ = new CertificateMonitor(Map.of("", files), registry)) {
             Identity wrong = certificates.node(List.of("db2.example.com"));
             Files.write(node.cert(), Files.readAllBytes(wrong.cert()));
             Files.write(node.key(), Files.readAllBytes(wrong.key()));

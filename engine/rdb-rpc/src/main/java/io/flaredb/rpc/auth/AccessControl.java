@@ -152,7 +152,8 @@ public final class AccessControl {
         if (!enabled) {
             return CallerIdentity.ANONYMOUS;
         }
-        if (authorization != null) {
+        boolean ignoresToken = certificate != null && certificate.identity().isNamespaceOwner();
+        if (authorization != null && !ignoresToken) {
             return identifyToken(authorization);
         }
         if (certificate == null) {
@@ -209,7 +210,9 @@ public final class AccessControl {
     }
 
     /**
-     * Returns a caller's privileges under the current policy. A node may access all keys.
+     * Returns a caller's privileges under the current policy. A node may access all keys. The
+     * privileges of a namespace's owner apply only to that namespace, to which the store confines
+     * its requests.
      *
      * @throws StatusException if the caller is anonymous, or its user or token is no longer valid
      */
@@ -219,7 +222,8 @@ public final class AccessControl {
         }
         return switch (caller.kind()) {
             case NODE, EMBEDDED -> Privileges.ALL;
-            case USER -> privilegesOfUser(caller);
+            case USER ->
+                    caller.isNamespaceOwner() ? Privileges.READ_WRITE : privilegesOfUser(caller);
             case ANONYMOUS ->
                     throw unauthenticated(
                             "the caller has no credentials; present a client certificate or a token");

@@ -1,5 +1,6 @@
 package io.flaredb.rpc.auth;
 
+import io.flaredb.bytes.internal.Namespace;
 import io.grpc.Context;
 import java.net.SocketAddress;
 import org.jspecify.annotations.Nullable;
@@ -37,6 +38,9 @@ public record CallerIdentity(
     static final Context.Key<CallerIdentity> CONTEXT_KEY =
             Context.keyWithDefault("flaredb-caller", ANONYMOUS);
 
+    /** The names of created users have no colon. */
+    private static final String OWNER_PREFIX = "owner:";
+
     /** The kinds of callers. */
     public enum Kind {
         ANONYMOUS,
@@ -58,6 +62,21 @@ public record CallerIdentity(
     /** Returns the identity of a user who has presented a client certificate. */
     public static CallerIdentity user(String name) {
         return new CallerIdentity(Kind.USER, name, "", false, null);
+    }
+
+    /** Returns the built-in user that has full access to one namespace, and to nothing else. */
+    public static CallerIdentity ownerOf(Namespace namespace) {
+        return user(OWNER_PREFIX + namespace.type() + '/' + namespace.name());
+    }
+
+    /** Returns whether this is the {@link #ownerOf owner} of any namespace. */
+    public boolean isNamespaceOwner() {
+        return kind == Kind.USER && name.startsWith(OWNER_PREFIX);
+    }
+
+    /** Returns whether this is the {@link #ownerOf owner} of the given namespace. */
+    public boolean owns(Namespace namespace) {
+        return isNamespaceOwner() && name.equals(ownerOf(namespace).name);
     }
 
     /** Returns the user's name, or an empty string if the caller is not a user. */

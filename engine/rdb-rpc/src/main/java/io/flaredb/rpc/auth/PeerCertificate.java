@@ -5,6 +5,7 @@ import io.grpc.Grpc;
 import io.grpc.ServerTransportFilter;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
+import java.util.function.Function;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSession;
 
@@ -20,17 +21,34 @@ public final class PeerCertificate {
     private final boolean wasValidAtHandshake;
 
     PeerCertificate(X509Certificate certificate, AccessControl access) {
+        this(certificate, access, identityIn(certificate, access));
+    }
+
+    private PeerCertificate(
+            X509Certificate certificate, AccessControl access, CallerIdentity identity) {
         this.access = access;
-        this.identity =
-                access.isNode(certificate)
-                        ? CallerIdentity.NODE
-                        : CallerIdentity.user(CertificateNames.commonName(certificate));
+        this.identity = identity;
         this.expiryMs = certificate.getNotAfter().toInstant().toEpochMilli();
         this.wasValidAtHandshake = access.currentTimeMillis() <= expiryMs;
     }
 
+    /** Only a port can confer the ownership of a namespace, so such a common name is ignored. */
+    private static CallerIdentity identityIn(X509Certificate certificate, AccessControl access) {
+        if (access.isNode(certificate)) {
+            return CallerIdentity.NODE;
+        }
+        CallerIdentity user = CallerIdentity.user(CertificateNames.commonName(certificate));
+        return user.isNamespaceOwner() ? CallerIdentity.user("") : user;
+    }
+
     /** Returns a filter that sets {@link #ATTRIBUTE} on each new connection. */
     public static ServerTransportFilter reader(AccessControl access) {
+        return reader(access, certificate -> identityIn(certificate, access));
+    }
+
+    /** The same for a port that assigns its own identities to certificates. */
+    public static ServerTransportFilter reader(
+            AccessControl access, Function<X509Certificate, CallerIdentity> identify) {
         return new ServerTransportFilter() {
             @Override
             public Attributes transportReady(Attributes transport) {
@@ -40,7 +58,9 @@ public final class PeerCertificate {
                                     && session.getPeerCertificates()[0]
                                             instanceof X509Certificate leaf
                             ? transport.toBuilder()
-                                    .set(ATTRIBUTE, new PeerCertificate(leaf, access))
+                                    .set(
+                                            ATTRIBUTE,
+                                            new PeerCertificate(leaf, access, identify.apply(leaf)))
                                     .build()
                             : transport;
                 } catch (SSLPeerUnverifiedException e) {

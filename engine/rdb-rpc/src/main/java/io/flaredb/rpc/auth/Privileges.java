@@ -12,6 +12,12 @@ public final class Privileges {
             new Privileges(
                     List.of(Grant.newBuilder().setPermission(Permission.PERMISSION_ADMIN).build()));
 
+    static final Privileges READ_WRITE =
+            new Privileges(
+                    List.of(
+                            Grant.newBuilder().setPermission(Permission.PERMISSION_READ).build(),
+                            Grant.newBuilder().setPermission(Permission.PERMISSION_WRITE).build()));
+
     private final PrefixSet readable;
     private final PrefixSet writable;
     private final boolean clusterAdmin;

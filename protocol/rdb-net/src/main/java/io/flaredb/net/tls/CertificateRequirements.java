@@ -34,13 +34,16 @@ public final class CertificateRequirements {
 
     private CertificateRequirements() {}
 
-    /** Checks that the certificate can authenticate a client. Every node is also a client. */
-    static void checkClient(Path file, X509Certificate certificate) {
+    static void checkKey(Path file, X509Certificate certificate) {
         checkKeyType(file, certificate.getPublicKey());
         boolean[] usages = certificate.getKeyUsage();
         if (usages != null && !usages[DIGITAL_SIGNATURE]) {
             throw invalid(file, "lacks the key usage digitalSignature; issue one with that usage");
         }
+    }
+
+    /** Checks that the certificate can authenticate a client. Every node is also a client. */
+    static void checkClient(Path file, X509Certificate certificate) {
         checkExtendedUsage(file, certificate, CLIENT_AUTH, "clientAuth");
     }
 

@@ -44,10 +44,11 @@ public final class TlsFiles {
     /** Why the files are not in use, or null. Written only under this object's lock. */
     private volatile @Nullable String problem;
 
-    private TlsFiles(List<Path> paths, InstantSource clock, Consumer<TlsMaterial> check) {
+    private TlsFiles(
+            List<Path> paths, InstantSource clock, boolean isClient, Consumer<TlsMaterial> check) {
         this.paths = paths;
         this.check = check;
-        this.current = new TlsMaterial(read(), clock);
+        this.current = new TlsMaterial(read(), clock, isClient);
         check.accept(current);
     }
 
@@ -68,7 +69,7 @@ public final class TlsFiles {
      * @throws TlsFileException if the file is unusable
      */
     public static TlsFiles load(Path ca) {
-        return new TlsFiles(List.of(ca), InstantSource.system(), material -> {});
+        return new TlsFiles(List.of(ca), InstantSource.system(), true, material -> {});
     }
 
     /**
@@ -91,7 +92,13 @@ public final class TlsFiles {
      */
     public static TlsFiles load(
             Path ca, Path certificate, Path key, InstantSource clock, Consumer<TlsMaterial> check) {
-        return new TlsFiles(List.of(ca, certificate, key), clock, check);
+        return new TlsFiles(List.of(ca, certificate, key), clock, true, check);
+    }
+
+    /** The same for a certificate that authenticates only a server, and never a client. */
+    public static TlsFiles loadServer(
+            Path ca, Path certificate, Path key, InstantSource clock, Consumer<TlsMaterial> check) {
+        return new TlsFiles(List.of(ca, certificate, key), clock, false, check);
     }
 
     /** Returns credentials for a server that requests but does not require client certificates. */
@@ -162,7 +169,7 @@ public final class TlsFiles {
         try {
             List<PemFile> files = read();
             if (!files.equals(current.files())) {
-                replace(new TlsMaterial(files, current.clock()));
+                replace(current.withFiles(files));
             } else if (problem != null) {
                 LOG.log(Level.INFO, "the TLS files are valid again");
             }

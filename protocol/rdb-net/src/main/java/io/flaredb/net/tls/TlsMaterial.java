@@ -20,6 +20,7 @@ public final class TlsMaterial {
     private static final long MAX_IGNORED_SKEW_MILLIS = 1_000;
 
     private final InstantSource clock;
+    private final boolean isClient;
     private final List<PemFile> files;
     private final List<X509Certificate> authorities;
     private final List<X509Certificate> chain;
@@ -27,13 +28,19 @@ public final class TlsMaterial {
     private final X509ExtendedTrustManager trustManager;
 
     /** Parses the CA file, optionally followed by the certificate file and the key file. */
-    TlsMaterial(List<PemFile> files, InstantSource clock) {
+    TlsMaterial(List<PemFile> files, InstantSource clock, boolean isClient) {
+        this.isClient = isClient;
         this.clock = clock;
         this.files = files;
         this.authorities = files.get(0).certificates();
         this.chain = files.size() > 1 ? files.get(1).certificates() : List.of();
         if (!chain.isEmpty()) {
-            CertificateRequirements.checkClient(files.get(1).path(), chain.get(0));
+            CertificateRequirements.checkKey(files.get(1).path(), chain.get(0));
+            if (isClient) {
+                CertificateRequirements.checkClient(files.get(1).path(), chain.get(0));
+            } else {
+                CertificateRequirements.checkServer(files.get(1).path(), chain.get(0));
+            }
             CertificateRequirements.checkIssuers(files.get(1).path(), chain, authorities);
         }
         this.key = files.size() > 1 ? files.get(2).privateKeyOf(files.get(1)) : null;
@@ -68,6 +75,11 @@ public final class TlsMaterial {
 
     @Nullable PrivateKey key() {
         return key;
+    }
+
+    /** Parses a later version of the files. */
+    TlsMaterial withFiles(List<PemFile> changed) {
+        return new TlsMaterial(changed, clock, isClient);
     }
 
     List<PemFile> files() {

@@ -3,6 +3,7 @@ package io.flaredb.etcd.request;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
@@ -14,12 +15,14 @@ import io.flaredb.kv.command.Command.Extension.Kind;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.BoundedDecoder;
 import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -36,6 +39,13 @@ public final class EtcdStoreExtension implements StoreExtension {
 
     private static final BoundedDecoder<KeySpaceRequest> DECODER =
             BoundedDecoder.of(KeySpaceRequest.getDefaultInstance());
+
+    private static final Permissions WRITE_ALL =
+            new Permissions(
+                    false,
+                    List.of(
+                            new ExtensionOperation.KeyPermission(
+                                    KeyAccess.WRITE, KeyRange.startingWith(Bytes.EMPTY))));
 
     private static final ByteString DENIED =
             EtcdError.PERMISSION_DENIED.exception().toResponse().toByteString();
@@ -76,8 +86,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 EtcdValidator.check(request.getTxn());
                 yield keyOperation(request, call, reads);
             }
-            case COMPACT ->
-                    update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
+            case COMPACT -> update(WRITE_ALL, request, call, Kind.DELETE, true, call.payload());
             case LEASE_GRANT -> {
                 if (request.getLeaseGrant().getID() == 0) {
                     throw new IllegalArgumentException("lease ID is 0; the node must choose one");

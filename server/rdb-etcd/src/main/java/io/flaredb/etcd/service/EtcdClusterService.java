@@ -5,7 +5,6 @@ import io.flaredb.etcd.proto.Member;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.MemberListResponse;
 import io.flaredb.etcd.proto.ResponseHeader;
-import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.placement.ServiceDirectory.Offer;
@@ -36,10 +35,8 @@ public final class EtcdClusterService implements BindableService {
     }
 
     /** Makes this node a member. The other nodes list it after their next heartbeat. */
-    public void publish(HostAndPort listen) {
-        HostAndPort reachable =
-                listen.isWildcard() ? store.address().withPort(listen.port()) : listen;
-        store.node().services().publish(serviceName, urlOf(reachable.toString()));
+    public void publish(String clientUrl) {
+        store.node().services().publish(serviceName, clientUrl);
     }
 
     private String urlOf(String address) {

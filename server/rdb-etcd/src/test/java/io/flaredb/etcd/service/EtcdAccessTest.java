@@ -15,6 +15,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.EtcdServerOptions;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.AlarmRequest;
@@ -33,6 +34,7 @@ import io.flaredb.etcd.proto.LeaseLeasesRequest;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LockGrpc;
+import io.flaredb.etcd.proto.LockRequest;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.PutRequest;
@@ -40,6 +42,9 @@ import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.UnlockRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.ServerEnvironment;
@@ -71,6 +76,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -101,10 +107,12 @@ class EtcdAccessTest {
     private StoreServer forwardingStore;
     private EtcdServer forwarding;
     private FlareDb admin;
+    private TestCertificates ownCa;
 
     @BeforeAll
     void start(@TempDir Path directory) {
         ca = new TestCertificates(directory);
+        ownCa = new TestCertificates(directory.resolve("own"));
         space =
                 new TestKeySpace(
                         directory.resolve("first"), newEnvironment().withMeterRegistry(metrics));
@@ -425,6 +433,143 @@ class EtcdAccessTest {
         }
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void writerOfAllKeysMayCompact(boolean forwarded) {
+        String user = "writer-" + forwarded;
+        admin.auth().createRole(user);
+        admin.auth().grant(user, Permission.WRITE, Bytes.EMPTY);
+        admin.auth().createUser(user, user);
+        var kv = KVGrpc.newBlockingStub(connect(forwarded, ca.client(user).channelCredentials()));
+        long revision = kv.put(put("compacted", "").build()).getHeader().getRevision();
+
+        kv.compact(CompactionRequest.newBuilder().setRevision(revision).build());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anyCertificateOfTheKeySpacesCaHasFullAccess(boolean forwarded) throws Exception {
+        var alice =
+                LeaseGrpc.newBlockingStub(connect(false, ca.client("alice").channelCredentials()));
+        try (EtcdServer port =
+                serveWithOwnCa(forwarded ? forwardingStore : space.cluster().store())) {
+            for (String name : List.of("kube-apiserver-etcd-client", "bob", "node", "")) {
+                Channel channel =
+                        withToken(
+                                connect(port.address(), ownCa.client(name).channelCredentials()),
+                                "ignored");
+                var kv = KVGrpc.newBlockingStub(channel);
+                long lease =
+                        alice.leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build())
+                                .getID();
+                long revision =
+                        kv.put(put("owned", name).setLease(lease).build())
+                                .getHeader()
+                                .getRevision();
+                var watch = WatchGrpc.newBlockingV2Stub(channel).watch();
+                watch.write(
+                        WatchRequest.newBuilder()
+                                .setCreateRequest(
+                                        WatchCreateRequest.newBuilder()
+                                                .setKey(copyFromUtf8("owned"))
+                                                .setStartRevision(revision))
+                                .build());
+                assertThat(watch.read().getCanceled()).isFalse();
+                assertThat(watch.read().getEventsCount()).isOne();
+                watch.cancel("done", null);
+                LockGrpc.newBlockingStub(channel)
+                        .lock(
+                                LockRequest.newBuilder()
+                                        .setName(copyFromUtf8("lock"))
+                                        .setLease(lease)
+                                        .build());
+                LeaseGrpc.newBlockingStub(channel)
+                        .leaseRevoke(LeaseRevokeRequest.newBuilder().setID(lease).build());
+                kv.compact(CompactionRequest.newBuilder().setRevision(revision).build());
+                MaintenanceGrpc.newBlockingStub(channel)
+                        .alarm(
+                                AlarmRequest.newBuilder()
+                                        .setAction(AlarmRequest.AlarmAction.DEACTIVATE)
+                                        .setAlarm(AlarmType.NOSPACE)
+                                        .build());
+                assertThat(kv.range(get("owned").build()).getCount()).isZero();
+            }
+            try (HttpClient client =
+                    HttpClient.newBuilder()
+                            .sslContext(ownCa.client("script").load().sslContext())
+                            .build()) {
+                var request =
+                        HttpRequest.newBuilder(
+                                        URI.create("https://" + port.address() + "/v3/kv/put"))
+                                .POST(BodyPublishers.ofString("{\"key\":\"eA==\"}"));
+                assertThat(client.send(request.build(), BodyHandlers.ofString()).statusCode())
+                        .isEqualTo(200);
+            }
+        }
+    }
+
+    @Test
+    void certificatesOfAKeySpaceAndOfTheClusterAreNotInterchangeable() {
+        var root = ca.client("root");
+        var ownRoot = ownCa.client("root");
+        try (EtcdServer port = serveWithOwnCa(forwardingStore)) {
+            for (Channel channel :
+                    List.of(
+                            connect(port.address(), ownCa.anonymous()),
+                            connect(
+                                    port.address(),
+                                    TlsFiles.load(ownCa.ca(), root.cert(), root.key())
+                                            .channelCredentials()),
+                            connect(
+                                    true,
+                                    TlsFiles.load(ca.ca(), ownRoot.cert(), ownRoot.key())
+                                            .channelCredentials()),
+                            connect(
+                                    forwardingStore.address(),
+                                    TlsFiles.load(ca.ca(), ownRoot.cert(), ownRoot.key())
+                                            .channelCredentials()))) {
+                assertThatThrownBy(() ->
+                                ClusterGrpc.newBlockingStub(channel)
+                                        .memberList(MemberListRequest.getDefaultInstance()))
+                        .hasMessageStartingWith("UNAVAILABLE");
+            }
+        }
+    }
+
+    @Test
+    void commonNameCannotClaimAKeySpace() {
+        String owner =
+                CallerIdentity.ownerOf(EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME)).name();
+        var kv = KVGrpc.newBlockingStub(connect(false, ca.client(owner).channelCredentials()));
+
+        assertDenied(() -> kv.range(get("a").build()));
+    }
+
+    @Test
+    void storeConfinesAnOwnerToItsKeySpace() {
+        var client =
+                new KeySpaceClient(
+                        forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+
+        assertThatThrownBy(
+                        client.state(() -> CallerIdentity.ownerOf(EtcdServer.namespaceOf("other")))
+                                ::join)
+                .hasMessageContaining("permission denied");
+    }
+
+    /** The store keeps advertising the URL of its first port. */
+    private EtcdServer serveWithOwnCa(StoreServer store) {
+        var urls = Map.copyOf(store.node().services().ownUrls());
+        EtcdServer port =
+                EtcdServer.start(
+                        store,
+                        EtcdServer.DEFAULT_NAME,
+                        new HostAndPort("127.0.0.1", 0),
+                        EtcdServerOptions.DEFAULT.withTls(ownCa.server("etcd").load()));
+        urls.forEach(store.node().services()::publish);
+        return port;
+    }
+
     @Test
     void portRejectsPlaintextAndUntrustedCertificates() {
         assertThatThrownBy(() -> space.kv().range(get("app/a").build()))
@@ -493,7 +638,10 @@ class EtcdAccessTest {
     }
 
     private Channel connect(boolean forwarded, ChannelCredentials credentials) {
-        HostAndPort address = forwarded ? forwarding.address() : space.address();
+        return connect(forwarded ? forwarding.address() : space.address(), credentials);
+    }
+
+    private Channel connect(HostAndPort address, ChannelCredentials credentials) {
         channels.add(Grpc.newChannelBuilder(address.toString(), credentials).build());
         return channels.getLast();
     }

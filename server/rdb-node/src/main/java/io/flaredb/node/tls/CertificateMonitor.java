@@ -8,11 +8,14 @@ import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,36 +33,54 @@ public final class CertificateMonitor implements AutoCloseable {
     /** A short-lived certificate causes a warning only in the last fifth of its lifetime. */
     private static final int LIFETIME_FRACTION = 5;
 
-    private final TlsFiles files;
+    private final List<TlsFiles> all;
     private final ScheduledExecutorService thread =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().daemon().name("tls-reload").factory());
 
-    // Owned by the thread.
-    private @Nullable String lastWarning;
-    private Instant nextWarning = Instant.MIN;
+    private record Warning(String text, Instant repeatAt) {}
 
-    /** Starts the monitor and registers its metrics. */
-    public CertificateMonitor(TlsFiles files, MeterRegistry registry) {
-        this.files = files;
-        registerExpiry(registry, "node", CertificateMonitor::nodeCertificate);
-        registerExpiry(registry, "ca", CertificateMonitor::caCertificate);
-        FunctionCounter.builder("flaredb.tls.reloads", files, TlsFiles::reloads)
-                .description("Changes of the TLS files")
-                .tag("result", "ok")
-                .register(registry);
-        FunctionCounter.builder("flaredb.tls.reloads", files, TlsFiles::failedReloads)
-                .description("Changes of the TLS files")
-                .tag("result", "error")
-                .register(registry);
-        Gauge.builder("flaredb.tls.files.rejected", files, each -> each.isStale() ? 1 : 0)
+    private final Map<TlsFiles, Warning> warnings = new HashMap<>(); // owned by the thread
+
+    /**
+     * Starts the monitor and registers its metrics.
+     *
+     * @param byPrefix the files, by the prefix of their label in metrics; it is empty for the
+     *     node's own
+     */
+    public CertificateMonitor(Map<String, TlsFiles> byPrefix, MeterRegistry registry) {
+        this.all = List.copyOf(byPrefix.values());
+        byPrefix.forEach((prefix, files) -> {
+            registerExpiry(registry, files, prefix + "node", CertificateMonitor::nodeCertificate);
+            registerExpiry(registry, files, prefix + "ca", CertificateMonitor::caCertificate);
+        });
+        registerReloads(registry, "ok", TlsFiles::reloads);
+        registerReloads(registry, "error", TlsFiles::failedReloads);
+        Gauge.builder(
+                        "flaredb.tls.files.rejected",
+                        all,
+                        files -> files.stream().anyMatch(TlsFiles::isStale) ? 1 : 0)
                 .description("1 while the TLS files are unusable and a previous version is in use")
                 .register(registry);
-        thread.scheduleWithFixedDelay(this::poll, 0, 1, TimeUnit.SECONDS);
+        thread.scheduleWithFixedDelay(() -> all.forEach(this::poll), 0, 1, TimeUnit.SECONDS);
     }
 
-    private void registerExpiry(
-            MeterRegistry registry, String name, Function<TlsFiles, X509Certificate> certificate) {
+    private void registerReloads(
+            MeterRegistry registry, String result, ToLongFunction<TlsFiles> count) {
+        FunctionCounter.builder(
+                        "flaredb.tls.reloads",
+                        all,
+                        files -> (double) files.stream().mapToLong(count).sum())
+                .description("Changes of the TLS files")
+                .tag("result", result)
+                .register(registry);
+    }
+
+    private static void registerExpiry(
+            MeterRegistry registry,
+            TlsFiles files,
+            String name,
+            Function<TlsFiles, X509Certificate> certificate) {
         Gauge.builder(
                         "flaredb.tls.certificate.expiry.timestamp",
                         files,
@@ -70,13 +91,14 @@ public final class CertificateMonitor implements AutoCloseable {
                 .register(registry);
     }
 
-    private void poll() {
+    private void poll(TlsFiles files) {
         Instant now = files.reload().clock().instant();
         String warning = expiryWarning(List.of(nodeCertificate(files), caCertificate(files)), now);
-        if (warning != null && (!warning.equals(lastWarning) || now.isAfter(nextWarning))) {
+        Warning last = warnings.get(files);
+        if (warning != null
+                && (last == null || !warning.equals(last.text()) || now.isAfter(last.repeatAt()))) {
             LOG.warn("{}", warning);
-            lastWarning = warning;
-            nextWarning = now.plus(WARNING_INTERVAL);
+            warnings.put(files, new Warning(warning, now.plus(WARNING_INTERVAL)));
         }
     }
 

@@ -10,7 +10,8 @@ import java.util.function.Predicate;
  * An authenticated request for an extension.
  *
  * @param user the caller's name; empty unless the caller is a user
- * @param isAdmin whether the caller is a node or a cluster administrator, or TLS is off
+ * @param isAdmin whether the caller is a node, a cluster administrator or the namespace's owner, or
+ *     TLS is off
  * @param isReadable whether the caller may read a key of the extension's key space; it filters keys
  *     that the request does not name
  * @param auditDenial records a denial that depends on stored data, given a reason that follows the

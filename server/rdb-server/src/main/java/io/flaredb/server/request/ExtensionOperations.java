@@ -71,6 +71,7 @@ final class ExtensionOperations {
         }
         String logName = method.logName(request);
         Privileges privileges = authorizer.privilegesOf(logName, caller);
+        boolean isAdmin = privileges.isClusterAdmin() || caller.owns(namespace);
         ExtensionOperation operation =
                 extension.prepare(
                         engine,
@@ -78,7 +79,7 @@ final class ExtensionOperations {
                                 namespace,
                                 request.getPayload(),
                                 caller.userName(),
-                                privileges.isClusterAdmin(),
+                                isAdmin,
                                 key -> privileges.allows(KeyAccess.READ, key),
                                 reason ->
                                         authorizer.deny(
@@ -86,7 +87,7 @@ final class ExtensionOperations {
                                                 caller,
                                                 Status.PERMISSION_DENIED.withDescription(
                                                         caller + " " + reason))));
-        if (operation.permissions().needsAdmin()) {
+        if (operation.permissions().needsAdmin() && !isAdmin) {
             authorizer.requireClusterAdmin(logName, caller);
         }
         var scope =

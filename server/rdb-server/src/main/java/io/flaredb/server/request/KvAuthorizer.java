@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.KvMethod;
@@ -50,6 +51,13 @@ final class KvAuthorizer {
     <R> KvOperation<R> authorize(String method, CallerIdentity caller, KvOperation<R> operation) {
         if (!access.isEnabled()) {
             return operation;
+        }
+        if (caller.isNamespaceOwner() && !isOwnedBy(caller, operation.scope())) {
+            throw deny(
+                    method,
+                    caller,
+                    Status.PERMISSION_DENIED.withDescription(
+                            caller + " may access only its own key space"));
         }
         Privileges privileges = privilegesOf(method, caller);
         require(method, caller, privileges, operation.permission(), operation.scope());
@@ -131,6 +139,11 @@ final class KvAuthorizer {
         if (!caller.userName().isEmpty()) {
             access.audit().finished(caller, operation, arguments, result);
         }
+    }
+
+    private static boolean isOwnedBy(CallerIdentity caller, KeyScope scope) {
+        Namespace namespace = Namespace.containing(scope.firstKey());
+        return scope instanceof KeyScope.Anchored && namespace != null && caller.owns(namespace);
     }
 
     private static boolean revealsStoredData(DedupResult result) {

@@ -4,16 +4,20 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
 import io.flaredb.it.process.NodeSpec;
 import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testcerts.TestCertificates;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Three nodes that all serve the default etcd key space. */
 final class EtcdCluster implements AutoCloseable {
@@ -23,14 +27,33 @@ final class EtcdCluster implements AutoCloseable {
     private final FlareDb admin;
 
     EtcdCluster(Path directory) {
+        this(directory, null, List.of());
+    }
+
+    /**
+     * @param ca the cluster's CA, or null for no TLS
+     * @param options further options of every node
+     */
+    EtcdCluster(Path directory, @Nullable TestCertificates ca, List<String> options) {
         List<NodeSpec> specs =
                 IntStream.range(0, addresses.size())
                         .mapToObj(i ->
                                 NodeSpec.local(directory.resolve("node-" + i))
                                         .with(Map.of("FLAREDB_ETCD_ADDR", addresses.get(i))))
                         .toList();
-        nodes = new NodeCluster(directory, specs).init();
-        admin = nodes.client();
+        List<String> flags = new ArrayList<>(options);
+        List<String> initFlags = List.of();
+        FlareDbOptions client = FlareDbOptions.defaults();
+        if (ca != null) {
+            var root = ca.client("root");
+            flags.addAll(ca.node().flags());
+            initFlags = root.flags();
+            client = client.withCredentials(root.channelCredentials());
+        }
+        nodes =
+                new NodeCluster(directory, specs, flags.toArray(String[]::new))
+                        .init(initFlags.toArray(String[]::new));
+        admin = nodes.client(client);
         await("three PD members")
                 .atMost(FlareProcess.DEADLINE)
                 .ignoreExceptions()

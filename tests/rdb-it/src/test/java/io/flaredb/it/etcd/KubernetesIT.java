@@ -6,23 +6,27 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Installation;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.PortAllocator;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.testcerts.TestCertificates;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.KeyPairGenerator;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Isolated;
 
-/** Runs the {@code kube-apiserver} and {@code kubectl} on the path against three nodes. */
+/**
+ * Runs the {@code kube-apiserver} and {@code kubectl} on the path against three nodes, with
+ * kubeadm's certificates and the options of the guide.
+ */
 @Tag("full")
 @Isolated("CPU starvation would make the API server's health checks fail")
 class KubernetesIT {
@@ -36,12 +40,38 @@ class KubernetesIT {
 
     @Test
     void apiServerKeepsWorkingWhenTheLeaderIsKilled() throws Exception {
-        String program = Prerequisites.program("kube-apiserver");
-        try (EtcdCluster cluster = new EtcdCluster(directory);
-                FlareProcess apiServer = startApiServer(program, cluster.addresses())) {
+
+        ProcessResult certificates =
+                FlareProcess.start(
+                                List.of(
+                                        Prerequisites.program("kubeadm"),
+                                        "init",
+                                        "phase",
+                                        "certs",
+                                        "all",
+                                        "--kubernetes-version=1.34.0",
+                                        "--apiserver-advertise-address=192.0.2.1",
+                                        "--cert-dir=" + directory.resolve("pki")),
+                                Map.of())
+                        .awaitExit();
+        assertThat(certificates.exitCode()).as("%s", certificates).isZero();
+        try (EtcdCluster cluster =
+                        new EtcdCluster(
+                                directory,
+                                new TestCertificates(directory.resolve("ca")),
+                                filesInGuide("flaredb node"));
+                FlareProcess apiServer = startApiServer(cluster.addresses())) {
             await().atMost(FlareProcess.DEADLINE)
                     .failFast(() -> assertThat(apiServer.isAlive()).as("%s", apiServer).isTrue())
                     .until(() -> kubectl("get", "namespace/default").awaitExit().exitCode() == 0);
+            ProcessResult health = etcdctl(cluster, "endpoint", "health");
+            assertThat(health.exitCode()).as("%s", health).isZero();
+            await("a compaction by the API server")
+                    .atMost(FlareProcess.DEADLINE)
+                    .until(() ->
+                            etcdctl(cluster, "get", "a", "--rev=1")
+                                    .stderr()
+                                    .contains("has been compacted"));
             try (FlareProcess watch = kubectl("get", "configmaps", "--watch", "-o=name")) {
                 for (int round = 0; round < ROUNDS; round++) {
                     createSeveral();
@@ -58,6 +88,39 @@ class KubernetesIT {
                                         .containsExactlyElementsOf(created));
             }
         }
+    }
+
+    /** Returns the options with which the guide passes kubeadm's files to a program. */
+    private List<String> filesInGuide(String program) throws IOException {
+        return Files.readString(Installation.root().resolve("docs/how-to/etcd.md"))
+                .replace("\\\n", "")
+                .lines()
+                .filter(line -> line.startsWith(program))
+                .flatMap(line -> Stream.of(line.split(" ")))
+                .filter(word -> word.contains("=$PKI/"))
+                .map(word -> word.replace("$PKI", directory.resolve("pki").toString()))
+                .toList();
+    }
+
+    private FlareProcess startAsInGuide(String program, List<String> arguments) throws IOException {
+        List<String> command = new ArrayList<>(List.of(Prerequisites.program(program)));
+        command.addAll(filesInGuide(program));
+        command.addAll(arguments);
+        return FlareProcess.start(command, Map.of());
+    }
+
+    private ProcessResult etcdctl(EtcdCluster cluster, String... words) throws IOException {
+        List<String> arguments = new ArrayList<>(List.of(words));
+        arguments.addAll(
+                List.of(
+                        "--endpoints=" + urls(cluster.addresses()),
+                        "--dial-timeout=30s",
+                        "--command-timeout=30s"));
+        return startAsInGuide("etcdctl", arguments).awaitExit();
+    }
+
+    private static String urls(List<String> addresses) {
+        return "https://" + String.join(",https://", addresses);
     }
 
     /** A create may fail if its connection to the killed node breaks, as it would with etcd. */
@@ -77,24 +140,15 @@ class KubernetesIT {
         }
     }
 
-    private FlareProcess startApiServer(String program, List<String> etcd) throws Exception {
-        byte[] key =
-                KeyPairGenerator.getInstance("RSA").generateKeyPair().getPrivate().getEncoded();
-        Path keyFile =
-                Files.writeString(
-                        directory.resolve("accounts.key"),
-                        "-----BEGIN PRIVATE KEY-----\n"
-                                + Base64.getMimeEncoder().encodeToString(key)
-                                + "\n-----END PRIVATE KEY-----\n");
+    private FlareProcess startApiServer(List<String> etcd) throws Exception {
+        Path keyFile = directory.resolve("pki/sa.key");
         Path tokens =
                 Files.writeString(directory.resolve("tokens.csv"), "test,admin,1,system:masters\n");
-        return FlareProcess.start(
+        return startAsInGuide(
+                "kube-apiserver",
                 List.of(
-                        program,
-                        etcd.stream()
-                                .collect(
-                                        Collectors.joining(
-                                                ",http://", "--etcd-servers=http://", "")),
+                        "--etcd-servers=" + urls(etcd),
+                        "--etcd-compaction-interval=10s",
                         "--bind-address=127.0.0.1",
                         "--secure-port=" + HostAndPort.parse(address).port(),
                         "--advertise-address=192.0.2.1", // must not be loopback, and is never
@@ -104,8 +158,7 @@ class KubernetesIT {
                         "--service-account-signing-key-file=" + keyFile,
                         "--service-account-issuer=https://test.invalid",
                         "--service-cluster-ip-range=10.0.0.0/24",
-                        "--token-auth-file=" + tokens),
-                Map.of());
+                        "--token-auth-file=" + tokens));
     }
 
     private FlareProcess kubectl(String... arguments) {
