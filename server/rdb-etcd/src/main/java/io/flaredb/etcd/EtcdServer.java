@@ -14,6 +14,7 @@ import io.flaredb.etcd.service.EtcdClusterService;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
+import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
@@ -76,11 +77,14 @@ public final class EtcdServer implements AutoCloseable {
         EtcdLeaseService leases = new EtcdLeaseService(keySpace, binder);
         recipes = new RecipeRunner(kv, leases, watches);
         ServerEnvironment environment = store.options().environment();
+        var snapshots =
+                new EtcdSnapshotSender(
+                        keySpace, node.engine().replicas(), environment.accessControl().audit());
         List<BindableService> services =
                 List.of(
                         kv,
                         members,
-                        new EtcdMaintenanceService(keySpace, binder),
+                        terminator.guard(new EtcdMaintenanceService(keySpace, binder, snapshots)),
                         new EtcdAuthService(
                                 tls == null ? environment.accessControl() : AccessControl.DISABLED,
                                 keySpace,

@@ -2,6 +2,7 @@ package io.flaredb.fuzz;
 
 import io.flaredb.client.internal.backups.BackupFilesTarget;
 import io.flaredb.fuzz.format.EtcdRestoreTarget;
+import io.flaredb.fuzz.format.EtcdSnapshotTarget;
 import io.flaredb.fuzz.format.PdLogEntryTarget;
 import io.flaredb.fuzz.format.RaftCommandTarget;
 import io.flaredb.fuzz.format.StoreRecordsTarget;
@@ -70,6 +71,7 @@ final class FuzzTargets {
         TARGETS.put("wal", WalTarget::new);
         TARGETS.put("backup-files", BackupFilesTarget::new);
         TARGETS.put("etcd-restore", EtcdRestoreTarget::new);
+        TARGETS.put("etcd-snapshot", EtcdSnapshotTarget::new);
     }
 
     private FuzzTargets() {}

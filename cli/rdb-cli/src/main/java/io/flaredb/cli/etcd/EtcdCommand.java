@@ -12,7 +12,7 @@ import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.migration.EtcdImporter;
-import io.flaredb.etcd.migration.EtcdSource;
+import io.flaredb.etcd.migration.ImportSource;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -38,7 +38,7 @@ public final class EtcdCommand extends CommandGroup {
     @Command(
             name = "import",
             description =
-                    "Copy a running etcd at one revision into a new key space, and verify the copy.",
+                    "Copy a running etcd or its snapshot file into a new key space, and verify the copy.",
             footer =
                     "%nLater writes to the source are not copied. The key space rejects requests until the import finishes; repeat an interrupted one. The timeout applies to each request; its default is 30s.")
     static final class Import extends BulkCommand {
@@ -68,7 +68,7 @@ public final class EtcdCommand extends CommandGroup {
                         spec.commandLine(), "--key-space: " + e.getMessage(), e);
             }
             EtcdImporter.Summary summary;
-            try (EtcdSource source = from.open(options.timeout(defaultTimeout()));
+            try (ImportSource source = from.open(options.timeout(defaultTimeout()));
                     PassBars bars = new PassBars(options.environment())) {
                 summary = EtcdImporter.run(source, db, namespace, leaseOwner, bars);
             }

@@ -3,12 +3,15 @@ package io.flaredb.cli.etcd;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.etcd.migration.EtcdSource;
+import io.flaredb.etcd.migration.ImportSource;
+import io.flaredb.etcd.migration.SnapshotFileSource;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFileException;
 import io.flaredb.net.tls.TlsFiles;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.TlsChannelCredentials;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -17,7 +20,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
-/** The options that connect to the etcd that is being imported. */
+/** The options that select the etcd or the snapshot file that is being imported. */
 final class EtcdSourceOptions {
     private static final String PASSWORD_VARIABLE = "FLAREDB_FROM_PASSWORD";
 
@@ -27,9 +30,10 @@ final class EtcdSourceOptions {
 
     @Option(
             names = "--from",
-            paramLabel = "URL",
+            paramLabel = "URL|FILE",
             required = true,
-            description = "A client URL of the source: http://HOST:PORT or https://HOST:PORT.")
+            description =
+                    "A client URL of the source, http://HOST:PORT or https://HOST:PORT, or a file of 'etcdctl snapshot save'.")
     private String url = "";
 
     @Option(
@@ -63,8 +67,15 @@ final class EtcdSourceOptions {
     private @Nullable String user;
 
     /** Returns the source, or throws a {@link ParameterException}. */
-    EtcdSource open(Duration timeout) {
+    ImportSource open(Duration timeout) {
         try {
+            if (isFile()) {
+                if (ca != null || certificate != null || key != null || user != null) {
+                    throw new IllegalArgumentException(
+                            url + " is not a URL, so the other --from options do not apply");
+                }
+                return new SnapshotFileSource(Path.of(url));
+            }
             return new EtcdSource(
                     HostAndPort.parseReachable(url.replaceAll("^https?://|/$", "")),
                     credentials(),
@@ -73,6 +84,11 @@ final class EtcdSourceOptions {
         } catch (IllegalArgumentException | TlsFileException e) {
             throw new ParameterException(mixee.commandLine(), "--from: " + e.getMessage(), e);
         }
+    }
+
+    /** A URL may lack its scheme, and the name of a backup may end with a time of day. */
+    private boolean isFile() {
+        return !url.matches("\\w+://.*|[^/]*:\\d+/?") || Files.isRegularFile(Path.of(url));
     }
 
     private ChannelCredentials credentials() {

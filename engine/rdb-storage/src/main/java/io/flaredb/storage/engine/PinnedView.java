@@ -112,6 +112,39 @@ public final class PinnedView implements KvView, AutoCloseable {
         return scanFamily(ColumnFamily.EXTENSIONS, scan, KvReader::rawEntry);
     }
 
+    /** Returns a reader of the extensions' entries in this view. */
+    public ExtensionReader extensions() {
+        return new ExtensionReader() {
+            @Override
+            public byte @Nullable [] get(Bytes key) {
+                return stored(ColumnFamily.EXTENSIONS, key);
+            }
+
+            @Override
+            public void scan(KeyRange range, Visitor visitor) {
+                var _ =
+                        range.isEmpty()
+                                || read(options -> {
+                                    try (RangeCursor cursor =
+                                            cursor(
+                                                    options,
+                                                    ColumnFamily.EXTENSIONS,
+                                                    range,
+                                                    false)) {
+                                        boolean wanted = true;
+                                        while (wanted && cursor.next()) {
+                                            wanted =
+                                                    visitor.visit(
+                                                            Bytes.wrap(cursor.key()),
+                                                            cursor.value());
+                                        }
+                                        return wanted;
+                                    }
+                                });
+            }
+        };
+    }
+
     private byte @Nullable [] stored(ColumnFamily family, Bytes key) {
         return this.<byte @Nullable []>read(
                 options -> KvReader.getRecord(source(options), family, key));

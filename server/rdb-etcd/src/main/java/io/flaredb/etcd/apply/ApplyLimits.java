@@ -1,5 +1,6 @@
 package io.flaredb.etcd.apply;
 
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
 
 /**
@@ -39,7 +40,7 @@ record ApplyLimits(
                     16 << 20,
                     4_096,
                     8 << 20,
-                    1_000_000);
+                    KeySpaceLayout.MAX_LEASES);
 
     /** Returns the maximum for a user who is not a cluster administrator. */
     int leasesPerUser() {

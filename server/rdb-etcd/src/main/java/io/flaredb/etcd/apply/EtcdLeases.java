@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.TxnRunner;
@@ -29,7 +30,6 @@ import org.jspecify.annotations.Nullable;
  */
 final class EtcdLeases {
     private static final long MIN_TTL_SECONDS = 2;
-    static final long MAX_TTL_SECONDS = 9_000_000_000L;
 
     private final KeySpaceUpdate update;
     private final LeaseCaller caller;
@@ -40,7 +40,7 @@ final class EtcdLeases {
     }
 
     LeaseGrantResponse grant(LeaseGrantRequest request) {
-        if (request.getTTL() > MAX_TTL_SECONDS) {
+        if (request.getTTL() > KeySpaceLayout.MAX_TTL_SECONDS) {
             throw EtcdError.LEASE_TTL_TOO_LARGE.exception();
         }
         if (update.reader().lease(request.getID()) != null) {

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.apply;
 
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
@@ -64,7 +65,7 @@ record ImportExecutor(KeySpaceUpdate update) {
         for (LeaseGrantRequest lease : leases.getLeasesList()) {
             long ttlMillis =
                     TimeUnit.SECONDS.toMillis(
-                            Math.clamp(lease.getTTL(), 1, EtcdLeases.MAX_TTL_SECONDS));
+                            Math.clamp(lease.getTTL(), 1, KeySpaceLayout.MAX_TTL_SECONDS));
             putLeaseIfAbsent(
                     lease.getID(),
                     new LeaseRecord(ttlMillis, MvccReader.NOT_STARTED, 0, leases.getOwner()));

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.migration;
 
+import com.google.common.collect.Iterables;
 import com.google.common.collect.Lists;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -16,7 +17,7 @@ import io.flaredb.etcd.proto.ImportedLeases;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
-import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.snapshot.SnapshotFileException;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -53,7 +54,7 @@ public final class EtcdImporter {
     public record Summary(
             long revision, long keys, long dataBytes, long leases, long endedLeases) {}
 
-    private final EtcdSource source;
+    private final ImportSource source;
     private final ImportTarget target;
     private final long totalKeys;
     private final Progress progress;
@@ -61,7 +62,7 @@ public final class EtcdImporter {
     private long dataBytes;
 
     private EtcdImporter(
-            EtcdSource source, ImportTarget target, long totalKeys, Progress progress) {
+            ImportSource source, ImportTarget target, long totalKeys, Progress progress) {
         this.source = source;
         this.target = target;
         this.totalKeys = totalKeys;
@@ -76,38 +77,38 @@ public final class EtcdImporter {
      * @throws FlareDbException if the source or the cluster fails, or the key space is in use
      */
     public static Summary run(
-            EtcdSource source,
+            ImportSource source,
             FlareDb db,
             Namespace keySpace,
             String leaseOwner,
             Progress progress) {
-        RangeResponse count = source.count();
+        ImportSource.Extent extent = source.extent();
         var target =
                 new ImportTarget(
                         ExtensionClient.of(db),
                         keySpace,
                         new SecureRandom().nextLong(1, Long.MAX_VALUE),
-                        count.getHeader().getRevision());
-        List<LeaseGrantRequest> leases =
+                        extent.revision());
+        Iterable<LeaseGrantRequest> leases =
                 source.leases(); // after the revision, so that none is too new
         target.send(ImportStep.newBuilder().setBegin(true));
         try {
-            return new EtcdImporter(source, target, count.getCount(), progress)
+            return new EtcdImporter(source, target, extent.keys(), progress)
                     .complete(leases, leaseOwner);
         } catch (UnavailableException e) {
             throw new UnavailableException(unfinished(e, keySpace), e);
-        } catch (RequestRejectedException e) {
+        } catch (RequestRejectedException | SnapshotFileException e) {
             throw new RequestRejectedException(unfinished(e, keySpace));
         }
     }
 
-    private static String unfinished(FlareDbException cause, Namespace keySpace) {
+    private static String unfinished(RuntimeException cause, Namespace keySpace) {
         return "%s. The %s rejects requests until an import finishes"
                 .formatted(cause.getMessage(), keySpace);
     }
 
-    private Summary complete(List<LeaseGrantRequest> leases, String owner) {
-        for (List<LeaseGrantRequest> group : Lists.partition(leases, STEP_ENTRIES)) {
+    private Summary complete(Iterable<LeaseGrantRequest> leases, String owner) {
+        for (List<LeaseGrantRequest> group : Iterables.partition(leases, STEP_ENTRIES)) {
             target.send(
                     ImportStep.newBuilder()
                             .setLeases(
@@ -119,12 +120,13 @@ public final class EtcdImporter {
         verifyLeases(leases);
         verifyKeys();
         KeySpaceState state = target.send(ImportStep.newBuilder().setFinish(true));
+        int leaseCount = Iterables.size(leases);
         return new Summary(
                 target.revision(),
                 copiedKeys,
                 dataBytes,
-                leases.size(),
-                state.getLeaseCount() - leases.size());
+                leaseCount,
+                state.getLeaseCount() - leaseCount);
     }
 
     private void copyKeys() {
@@ -133,12 +135,7 @@ public final class EtcdImporter {
         progress.onProgress(Pass.COPY, 0, totalKeys);
         for (Iterator<KeyValue> keys = source.keys(target.revision()); keys.hasNext(); ) {
             KeyValue entry = keys.next();
-            int sizeBytes = entry.getKey().size() + entry.getValue().size();
-            if (sizeBytes > Payloads.MAX_WRITE_BYTES) {
-                throw new RequestRejectedException(
-                        "key %s and its value are %d bytes; the maximum is %d"
-                                .formatted(describe(entry), sizeBytes, Payloads.MAX_WRITE_BYTES));
-            }
+            int sizeBytes = checkedSizeOf(entry);
             if (batchBytes + sizeBytes > STEP_BYTES || batch.size() == STEP_ENTRIES) {
                 flush(batch);
                 batchBytes = 0;
@@ -148,6 +145,17 @@ public final class EtcdImporter {
             dataBytes += sizeBytes;
         }
         flush(batch);
+    }
+
+    /** Returns the size of a key and its value, or throws if they are too large. */
+    static int checkedSizeOf(KeyValue entry) {
+        int sizeBytes = entry.getKey().size() + entry.getValue().size();
+        if (sizeBytes > Payloads.MAX_WRITE_BYTES) {
+            throw new RequestRejectedException(
+                    "key %s and its value are %d bytes; the maximum is %d"
+                            .formatted(describe(entry), sizeBytes, Payloads.MAX_WRITE_BYTES));
+        }
+        return sizeBytes;
     }
 
     private void flush(List<KeyValue> batch) {
@@ -165,8 +173,8 @@ public final class EtcdImporter {
     }
 
     /** Leases have no revisions, so the source cannot be read again. */
-    private void verifyLeases(List<LeaseGrantRequest> leases) {
-        for (List<LeaseGrantRequest> group : Lists.partition(leases, STEP_ENTRIES)) {
+    private void verifyLeases(Iterable<LeaseGrantRequest> leases) {
+        for (List<LeaseGrantRequest> group : Iterables.partition(leases, STEP_ENTRIES)) {
             if (!target.ttls(Lists.transform(group, LeaseGrantRequest::getID))
                     .equals(Lists.transform(group, LeaseGrantRequest::getTTL))) {
                 throw new RequestRejectedException(

@@ -43,10 +43,10 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the etcd that is being imported. Methods block, retry transient failures, and throw {@link
- * FlareDbException}. Not thread-safe.
+ * Reads a running etcd that is being imported. Methods block, retry transient failures, and throw
+ * {@link FlareDbException}. Not thread-safe.
  */
-public final class EtcdSource implements AutoCloseable {
+public final class EtcdSource implements ImportSource {
     private static final Metadata.Key<String> TOKEN =
             Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
@@ -95,15 +95,18 @@ public final class EtcdSource implements AutoCloseable {
         this.timeout = timeout;
     }
 
-    /** Returns the current revision in the header, and the number of keys. */
-    RangeResponse count() {
-        return call(() ->
-                prepare(KVGrpc.newBlockingStub(channel))
-                        .range(from(KeySpaceLayout.ZERO_BYTE).setCountOnly(true).build()));
+    @Override
+    public Extent extent() {
+        RangeResponse count =
+                call(() ->
+                        prepare(KVGrpc.newBlockingStub(channel))
+                                .range(from(KeySpaceLayout.ZERO_BYTE).setCountOnly(true).build()));
+        return new Extent(count.getHeader().getRevision(), count.getCount());
     }
 
-    /** Returns the current leases with their granted TTLs. It omits those that end meanwhile. */
-    List<LeaseGrantRequest> leases() {
+    /** Omits the leases that end meanwhile. */
+    @Override
+    public List<LeaseGrantRequest> leases() {
         List<LeaseStatus> listed =
                 call(() ->
                                 prepare(LeaseGrpc.newBlockingStub(channel))
@@ -141,8 +144,9 @@ public final class EtcdSource implements AutoCloseable {
         }
     }
 
-    /** Returns all keys at a revision, in key order. It holds one page at a time. */
-    Iterator<KeyValue> keys(long revision) {
+    /** Holds one page at a time. */
+    @Override
+    public Iterator<KeyValue> keys(long revision) {
         return Iterators.concat(new Pager(revision));
     }
 

@@ -1,4 +1,4 @@
-/** Copies a running etcd into a key space. It runs in the command line, on the calling thread. */
+/** Copies the data of etcd into a key space. It runs in the command line, on the calling thread. */
 @NullMarked
 package io.flaredb.etcd.migration;
 

@@ -43,7 +43,12 @@ public record KeySpaceLayout(Namespace namespace) {
     private static final int MAX_INLINE_VALUE_BYTES = 4_096;
 
     /** RocksDB keeps keys in memory, in its indexes and in the metadata of each file. */
-    private static final int MAX_KEY_BYTES = 16 << 10;
+    public static final int MAX_KEY_BYTES = 16 << 10;
+
+    public static final int MAX_LEASES = 1_000_000;
+
+    /** The limit of etcd for the TTL of a lease. */
+    public static final long MAX_TTL_SECONDS = 9_000_000_000L;
 
     /** The lowest key. As a {@code range_end}, it means that the range has no end. */
     public static final ByteString ZERO_BYTE = ByteString.copyFrom(new byte[1]);

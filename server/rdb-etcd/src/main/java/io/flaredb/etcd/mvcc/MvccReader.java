@@ -16,6 +16,7 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.ExtensionReader;
 import io.grpc.Status;
+import java.util.function.BiPredicate;
 import java.util.function.LongConsumer;
 import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
@@ -260,15 +261,26 @@ public final class MvccReader {
 
     /** Visits the live leases. */
     public void forEachLease(ObjLongConsumer<LeaseRecord> visitor) {
-        storage.scan(
-                layout.leases(),
-                (key, stored) -> {
-                    LeaseRecord lease = LeaseRecord.decode(Bytes.wrap(stored));
+        scanLeases(
+                0,
+                (id, lease) -> {
                     if (!hasEnded(lease)) {
-                        visitor.accept(lease, layout.idOfLease(key));
+                        visitor.accept(lease, id);
                     }
                     return true;
                 });
+    }
+
+    /**
+     * Visits the live and ended leases in the unsigned order of their IDs, until the visitor
+     * returns false.
+     */
+    public void scanLeases(long fromId, BiPredicate<Long, LeaseRecord> visitor) {
+        storage.scan(
+                new KeyRange(layout.lease(fromId), layout.leases().endExclusive()),
+                (key, stored) ->
+                        visitor.test(
+                                layout.idOfLease(key), LeaseRecord.decode(Bytes.wrap(stored))));
     }
 
     /** Visits the keys of a lease in order, until the visitor returns false. */

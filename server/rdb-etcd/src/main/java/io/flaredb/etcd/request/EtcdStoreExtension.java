@@ -50,6 +50,8 @@ public final class EtcdStoreExtension implements StoreExtension {
     private static final ByteString DENIED =
             EtcdError.PERMISSION_DENIED.exception().toResponse().toByteString();
 
+    private final SnapshotViews snapshots = new SnapshotViews();
+
     @Override
     public String type() {
         return KeySpaceLayout.TYPE;
@@ -107,6 +109,7 @@ public final class EtcdStoreExtension implements StoreExtension {
             case LEASE_TIME_TO_LIVE -> reads.timeToLive(request.getLeaseTimeToLive());
             case IMPORT_STEP -> ImportOperations.step(call, request);
             case IMPORT_READ -> ImportOperations.read(engine, call, request.getImportRead());
+            case SNAPSHOT_STEP -> snapshots.prepare(engine, call, request.getSnapshotStep());
             case LEASE_LEASES -> reads.leases();
             case STATE -> reads.state();
             case STATUS -> new MaintenanceReads(engine, reads).status();

@@ -70,7 +70,7 @@ public final class RequestTraits {
             case ALARM ->
                     changesAlarm(request) ? KvMethod.EXTENSION_WRITE : KvMethod.EXTENSION_SCAN;
             case IMPORT_STEP -> KvMethod.EXTENSION_WRITE;
-            case IMPORT_READ -> KvMethod.EXTENSION_SCAN;
+            case IMPORT_READ, SNAPSHOT_STEP -> KvMethod.EXTENSION_SCAN;
         };
     }
 
@@ -92,6 +92,7 @@ public final class RequestTraits {
             case ALARM -> "EtcdAlarm";
             case HASH -> "EtcdHashKV";
             case IMPORT_STEP, IMPORT_READ -> "EtcdImport";
+            case SNAPSHOT_STEP -> "EtcdSnapshot";
             case DUE_WORK, REQUEST_NOT_SET -> "";
         };
     }

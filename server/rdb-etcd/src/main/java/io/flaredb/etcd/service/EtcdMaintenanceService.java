@@ -18,6 +18,7 @@ import io.flaredb.etcd.proto.StatusResponse;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
+import io.grpc.stub.ServerCalls;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
@@ -31,10 +32,13 @@ public final class EtcdMaintenanceService implements BindableService {
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
+    private final EtcdSnapshotSender snapshots;
 
-    public EtcdMaintenanceService(KeySpaceClient keySpace, CallBinder binder) {
+    public EtcdMaintenanceService(
+            KeySpaceClient keySpace, CallBinder binder, EtcdSnapshotSender snapshots) {
         this.keySpace = keySpace;
         this.binder = binder;
+        this.snapshots = snapshots;
     }
 
     @Override
@@ -46,13 +50,14 @@ public final class EtcdMaintenanceService implements BindableService {
                         .addMethod(MaintenanceGrpc.getHashMethod(), binder.unary(this::hash))
                         .addMethod(MaintenanceGrpc.getHashKVMethod(), binder.unary(this::hashKv))
                         .addMethod(
+                                MaintenanceGrpc.getSnapshotMethod(),
+                                ServerCalls.asyncServerStreamingCall(snapshots))
+                        .addMethod(
                                 MaintenanceGrpc.getDefragmentMethod(),
                                 binder.unary((_, _) ->
                                         CompletableFuture.completedFuture(
                                                 DefragmentResponse.getDefaultInstance()))),
                 Map.of(
-                        MaintenanceGrpc.getSnapshotMethod(),
-                        "use 'flaredb backup create'",
                         MaintenanceGrpc.getMoveLeaderMethod(),
                         "use 'flaredb region transfer-leader'",
                         MaintenanceGrpc.getDowngradeMethod(),

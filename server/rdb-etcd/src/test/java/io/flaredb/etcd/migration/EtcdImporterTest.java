@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.hash.Hashing;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.Namespace;
@@ -26,18 +27,23 @@ import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.SnapshotPage;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
+import io.flaredb.etcd.snapshot.EtcdSnapshotWriter;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.StatusException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -142,6 +148,30 @@ class EtcdImporterTest {
         assertThat(health()).contains("IMPORT NOT FINISHED");
         run(SILENT);
         assertThat(entries(all(target).getKvsList())).containsExactly("kept=");
+    }
+
+    @Test
+    void aSnapshotFileBeyondALimitIsRejectedWhenItIsOpened() throws Exception {
+        var content = SnapshotPage.newBuilder();
+        content.addChangesBuilder()
+                .getKvBuilder()
+                .setKey(ByteString.copyFromUtf8("k".repeat(20_000)))
+                .setCreateRevision(2)
+                .setModRevision(2)
+                .setVersion(1);
+        Path path = Files.createFile(root.resolve("snapshot"));
+        try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
+            var writer = new EtcdSnapshotWriter(file);
+            writer.append(content.build());
+            writer.finish(2);
+        }
+        Files.write(
+                path,
+                Hashing.sha256().hashBytes(Files.readAllBytes(path)).asBytes(),
+                StandardOpenOption.APPEND);
+
+        assertThatThrownBy(() -> new SnapshotFileSource(path))
+                .hasMessageContaining("has 20000 bytes; the maximum is 16384");
     }
 
     @Test

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.collect.Iterators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -39,6 +40,7 @@ import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.SnapshotRequest;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.UnlockRequest;
@@ -236,6 +238,38 @@ class EtcdAccessTest {
         assertThat(LeaseGrpc.newBlockingStub(root).leaseTimeToLive(request).getKeysList())
                 .hasSize(3);
         leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setID(id).build());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aSnapshotNeedsTheReadPermissionOnAllKeysAndIsAudited(boolean forwarded) {
+        String user = "backup-" + forwarded;
+        admin.auth().createRole(user);
+        admin.auth().grant(user, Permission.READ, Bytes.EMPTY);
+        admin.auth().createUser(user, user);
+        var backup =
+                MaintenanceGrpc.newBlockingStub(
+                        connect(forwarded, ca.client(user).channelCredentials()));
+        var alice =
+                MaintenanceGrpc.newBlockingStub(
+                        connect(forwarded, ca.client("alice").channelCredentials()));
+        List<String> entries = new CopyOnWriteArrayList<>();
+        Logger audit = Logger.getLogger(AuditLog.LOGGER);
+        audit.setFilter(entry -> entries.add(entry.getMessage()));
+        try {
+            assertDenied(() -> alice.snapshot(SnapshotRequest.getDefaultInstance()).next());
+            assertThat(
+                            Iterators.getLast(backup.snapshot(SnapshotRequest.getDefaultInstance()))
+                                    .getBlob())
+                    .hasSize(32);
+        } finally {
+            audit.setFilter(null);
+        }
+
+        assertThat(entries)
+                .filteredOn(each -> each.contains("operation=EtcdSnapshot"))
+                .map(each -> each.replaceAll(".*event=(\\w+) user=(\\S+) .*", "$1 $2"))
+                .containsExactly("denied alice", "admin_started " + user, "admin_finished " + user);
     }
 
     @ParameterizedTest
@@ -493,6 +527,11 @@ class EtcdAccessTest {
                                         .setAlarm(AlarmType.NOSPACE)
                                         .build());
                 assertThat(kv.range(get("owned").build()).getCount()).isZero();
+                assertThat(
+                                MaintenanceGrpc.newBlockingStub(channel)
+                                        .snapshot(SnapshotRequest.getDefaultInstance()))
+                        .toIterable()
+                        .isNotEmpty();
             }
             try (HttpClient client =
                     HttpClient.newBuilder()

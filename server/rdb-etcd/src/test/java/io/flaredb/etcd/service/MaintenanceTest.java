@@ -147,9 +147,9 @@ class MaintenanceTest {
 
     @Test
     void methodsThatAreNotOfferedNameTheCommand() {
-        assertThatThrownBy(() -> maintenance.snapshot(ANY).next())
+        assertThatThrownBy(() -> maintenance.moveLeader(ANY))
                 .hasMessage(
-                        "UNIMPLEMENTED: flaredb: Snapshot is not offered; use 'flaredb backup create'");
+                        "UNIMPLEMENTED: flaredb: MoveLeader is not offered; use 'flaredb region transfer-leader'");
         assertThatThrownBy(() -> AuthGrpc.newBlockingStub(space.channel()).userAdd(ANY))
                 .hasMessageContaining("flaredb user create");
     }

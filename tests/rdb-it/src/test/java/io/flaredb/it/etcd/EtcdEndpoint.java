@@ -21,12 +21,16 @@ import java.util.Map;
 record EtcdEndpoint(FlareProcess process, String address, ManagedChannel channel)
         implements AutoCloseable {
     static EtcdEndpoint flaredb(Path directory) {
+        return flaredb(directory, "127.0.0.1:0");
+    }
+
+    static EtcdEndpoint flaredb(Path directory, String pdAddress) {
         String address = PortAllocator.address();
         return of(
                 FlareProcess.flaredb(
                         "dev",
                         "--data-dir=" + directory.resolve("flaredb"),
-                        "--pd-addr=127.0.0.1:0",
+                        "--pd-addr=" + pdAddress,
                         "--addr=127.0.0.1:0",
                         "--etcd-addr=" + address),
                 address);

@@ -1,0 +1,166 @@
+package io.flaredb.it.etcd;
+
+import static com.google.protobuf.ByteString.copyFromUtf8;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.common.collect.Lists;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.it.fault.Prerequisites;
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.PortAllocator;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Moves data from the {@code etcd} on the path to FlareDB and back, with snapshot files. */
+class EtcdSnapshotIT {
+    private static final long LEASE = 7;
+
+    @TempDir Path directory;
+
+    @Test
+    void movesFromEtcdAndBack() throws IOException {
+        String pd = PortAllocator.address();
+        try (EtcdEndpoint flaredb = EtcdEndpoint.flaredb(directory, pd);
+                EtcdEndpoint source = EtcdEndpoint.etcd(directory)) {
+            source.awaitVersion();
+            LeaseGrpc.newBlockingStub(source.channel())
+                    .leaseGrant(LeaseGrantRequest.newBuilder().setID(LEASE).setTTL(600).build());
+            fill(source, 1);
+            compact(source);
+            fill(source, 2);
+            etcdctl(source, "del", "--prefix", "key1");
+            Path saved = save(source);
+            flaredb.awaitVersion();
+
+            byte[] damaged = Files.readAllBytes(saved);
+            damaged[damaged.length / 2] ^= 1;
+            ProcessResult refused =
+                    importFile(pd, Files.write(directory.resolve("damaged"), damaged));
+            assertThat(refused.exitCode()).isOne();
+            assertThat(refused.stderr()).contains("hash does not match");
+            try (EtcdEndpoint empty = restore(save(flaredb), "empty")) {
+                assertSameKeys(empty, flaredb);
+            }
+
+            succeed(importFile(pd, saved));
+            assertSameKeys(flaredb, source);
+            assertThat(etcdctl(source, "snapshot", "status", "-w=json", save(flaredb).toString()))
+                    .contains("\"revision\":" + all(source).getHeader().getRevision() + ",");
+
+            fill(flaredb, 3);
+            etcdctl(flaredb, "del", "--prefix", "key2");
+            try (EtcdEndpoint back = restore(save(flaredb), "back")) {
+                assertSameKeys(back, flaredb);
+                assertThat(etcdctl(back, "lease", "timetolive", "" + LEASE)).contains("TTL(600s)");
+                for (EtcdEndpoint each : List.of(back, flaredb)) {
+                    fill(each, 4);
+                    etcdctl(each, "lease", "revoke", "" + LEASE);
+                }
+                compact(back);
+                etcdctl(back, "snapshot", "status", save(back).toString()); // checks the trees
+                etcdctl(back, "defrag");
+            }
+            try (EtcdEndpoint restarted = EtcdEndpoint.etcd(directory.resolve("back"))) {
+                assertSameKeys(restarted, flaredb);
+            }
+        }
+    }
+
+    /** Writes enough for overflow pages and for two levels of branches. */
+    private static void fill(EtcdEndpoint server, int round) {
+        Random random = new Random(round);
+        for (int group = 0; group < 10; group++) {
+            var txn = TxnRequest.newBuilder();
+            for (int i = 0; i < 100; i += 1 + random.nextInt(2)) {
+                txn.addSuccessBuilder()
+                        .getRequestPutBuilder()
+                        .setKey(copyFromUtf8("key" + i + "/" + group))
+                        .setValue(copyFromUtf8("v".repeat(random.nextInt(1 << random.nextInt(16)))))
+                        .setLease(random.nextBoolean() ? LEASE : 0);
+            }
+            KVGrpc.newBlockingStub(server.channel()).txn(txn.build());
+        }
+    }
+
+    private static void compact(EtcdEndpoint server) {
+        etcdctl(server, "compact", "--physical", "" + all(server).getHeader().getRevision());
+    }
+
+    private Path save(EtcdEndpoint server) throws IOException {
+        Path file = Files.createTempFile(directory, "snapshot", ".db");
+        etcdctl(server, "snapshot", "save", file.toString());
+        return file;
+    }
+
+    private EtcdEndpoint restore(Path file, String name) {
+        Path parent = directory.resolve(name);
+        succeed(
+                FlareProcess.start(
+                                List.of(
+                                        Prerequisites.program("etcdctl"),
+                                        "snapshot",
+                                        "restore",
+                                        file.toString(),
+                                        "--data-dir=" + parent.resolve("etcd")),
+                                Map.of())
+                        .awaitExit());
+        return EtcdEndpoint.etcd(parent);
+    }
+
+    private static ProcessResult importFile(String pd, Path file) {
+        return FlareProcess.flaredb("etcd", "import", "--pd=" + pd, "--from=" + file).awaitExit();
+    }
+
+    private static void assertSameKeys(EtcdEndpoint copy, EtcdEndpoint original) {
+        copy.awaitVersion();
+        RangeResponse actual = all(copy);
+        RangeResponse expected = all(original);
+        assertThat(actual.getHeader().getRevision()).isEqualTo(expected.getHeader().getRevision());
+        assertThat(actual.getKvsList().equals(expected.getKvsList()))
+                .as("the keys are equal")
+                .isTrue();
+    }
+
+    private static RangeResponse all(EtcdEndpoint server) {
+        return KVGrpc.newBlockingStub(server.channel())
+                .range(
+                        RangeRequest.newBuilder()
+                                .setKey(copyFromUtf8("\0"))
+                                .setRangeEnd(copyFromUtf8("\0"))
+                                .build());
+    }
+
+    @CanIgnoreReturnValue
+    private static String etcdctl(EtcdEndpoint server, String... arguments) {
+        return succeed(
+                FlareProcess.start(
+                                Lists.asList(Prerequisites.program("etcdctl"), arguments),
+                                Map.of(
+                                        "ETCDCTL_ENDPOINTS",
+                                        server.address(),
+                                        "ETCDCTL_DIAL_TIMEOUT",
+                                        "1m",
+                                        "ETCDCTL_COMMAND_TIMEOUT",
+                                        "1m"))
+                        .awaitExit());
+    }
+
+    @CanIgnoreReturnValue
+    private static String succeed(ProcessResult result) {
+        assertThat(result.exitCode()).as("%s", result).isZero();
+        return result.stdout();
+    }
+}
