@@ -1,6 +1,5 @@
 package io.flaredb.etcd;
 
-import static io.flaredb.etcd.EtcdRequests.delete;
 import static io.flaredb.etcd.EtcdRequests.entries;
 import static io.flaredb.etcd.EtcdRequests.get;
 import static io.flaredb.etcd.EtcdRequests.put;
@@ -19,11 +18,9 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Compare;
-import io.flaredb.etcd.proto.DeleteRangeResponse;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
-import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.RangeResponse;
@@ -138,43 +135,6 @@ class EtcdServerTest {
 
         assertThat(entries(space.kv().range(range("long/", "long0").build()).getKvsList()))
                 .containsExactly("long/a=1", key + "=2");
-    }
-
-    @Test
-    void returnsARangeAndAWriteResponseThatExceedAPage() {
-        String value = "v".repeat(1 << 20);
-        for (int i = 0; i < 10; i++) {
-            space.kv().put(put("big/" + i, value).build());
-        }
-
-        RangeResponse limited = space.kv().range(range("big/", "big0").setLimit(9).build());
-        DeleteRangeResponse deleted =
-                space.kv().deleteRange(delete("big/", "big0").setPrevKv(true).build());
-
-        assertThat(limited.getKvsList())
-                .extracting(each -> each.getKey().toStringUtf8())
-                .hasSize(9)
-                .isSorted()
-                .doesNotHaveDuplicates();
-        assertThat(limited.getCount()).isEqualTo(10);
-        assertThat(limited.getMore()).isTrue();
-        assertThat(deleted.getPrevKvsList())
-                .hasSize(10)
-                .startsWith(limited.getKvsList().toArray(KeyValue[]::new));
-    }
-
-    @Test
-    void deletionWhoseResponseIsTooLargeHasNoEffect() {
-        for (int i = 0; i < 20; i++) {
-            space.kv().put(put("huge/" + i, "v".repeat(1_500_000)).build());
-        }
-
-        assertThatThrownBy(() ->
-                        space.kv().deleteRange(delete("huge/", "huge0").setPrevKv(true).build()))
-                .hasMessageContaining(
-                        "RESOURCE_EXHAUSTED: flaredb: the response would have more than 29360128 bytes");
-        assertThat(space.kv().deleteRange(delete("huge/", "huge0").build()).getDeleted())
-                .isEqualTo(20);
     }
 
     @Test

@@ -1,13 +1,17 @@
 package io.flaredb.rpc.memory;
 
+import com.google.common.net.PercentEscaper;
+import com.google.protobuf.Descriptors.Descriptor;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
+import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.MethodDescriptor.MethodType;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBufUtil;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
+import io.grpc.netty.shaded.io.netty.channel.ChannelPromise;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.DefaultHttp2Headers;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2CodecUtil;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Connection;
@@ -20,9 +24,15 @@ import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2FrameListenerDecor
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Headers;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Settings;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Stream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.channels.ClosedChannelException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.Future;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,6 +51,10 @@ final class Http2Guard {
 
     /** A connection can always have a few calls, such as Raft streams and lease renewals. */
     private static final int UNCOUNTED_CALLS = 4;
+
+    private static final byte UNCOMPRESSED = 0;
+    private static final PercentEscaper MESSAGE_ESCAPER =
+            new PercentEscaper(" .,:;-_'\"()/", false);
 
     private final ChannelHandlerContext context;
     private final Http2ConnectionHandler http2;
@@ -91,6 +105,11 @@ final class Http2Guard {
         return memory;
     }
 
+    /** Returns the writer for the call that gRPC is starting. */
+    ResponseWriter startingResponse() {
+        return Objects.requireNonNull(starting);
+    }
+
     private void abort() {
         AnonymousTrafficLimiter.abort(context.channel());
     }
@@ -133,7 +152,7 @@ final class Http2Guard {
         }
     }
 
-    private final class TrackedStream implements CallMemory.Terminator {
+    private final class TrackedStream implements CallMemory.Terminator, ResponseWriter {
         final Http2Stream stream;
         final int bytes;
         @Nullable CallMemory memory;
@@ -170,14 +189,8 @@ final class Http2Guard {
             release();
             chargeRejection();
             boolean canRespond =
-                    stream.state().localSideOpen()
-                            && !stream.isResetSent()
-                            && !http2.encoder().flowController().hasFlowControlled(stream);
-            try {
-                grpc.onRstStreamRead(context, stream.id(), Http2Error.CANCEL.code());
-            } catch (Http2Exception e) {
-                abort();
-            }
+                    isWritable() && !http2.encoder().flowController().hasFlowControlled(stream);
+            endGrpcCall(status);
             if (canRespond) {
                 http2.encoder()
                         .writeHeaders(
@@ -192,17 +205,100 @@ final class Http2Guard {
             http2.flush(context);
         }
 
-        private Http2Headers trailers(Status status, boolean mayRetry) {
-            Http2Headers trailers = new DefaultHttp2Headers();
-            if (!stream.isHeadersSent()) {
-                trailers.status("200").set("content-type", "application/grpc");
+        /** The handler sees a cancellation. */
+        private void endGrpcCall(Status status) {
+            RpcMetrics.recordAs(
+                    status,
+                    () -> {
+                        try {
+                            grpc.onRstStreamRead(context, stream.id(), Http2Error.CANCEL.code());
+                        } catch (Http2Exception e) {
+                            abort();
+                        }
+                    });
+        }
+
+        private boolean isWritable() {
+            return stream.state().localSideOpen()
+                    && !stream.isResetSent()
+                    && !stream.isTrailersSent();
+        }
+
+        @Override
+        public void write(
+                Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent)
+                throws IOException {
+            byte[] chunk = new byte[CHUNK_BYTES]; // reused once it has been sent
+            int size = ByteBuffer.wrap(chunk).put(UNCOMPRESSED).putInt(sizeBytes).position();
+            size += message.readNBytes(chunk, size, chunk.length - size);
+            for (; size > 0; size = message.readNBytes(chunk, 0, chunk.length)) {
+                ByteBuf data = Unpooled.wrappedBuffer(chunk, 0, size);
+                ChannelPromise sent = context.newPromise();
+                context.executor().execute(() -> writeData(data, sent));
+                awaitSent.accept(sent);
             }
+        }
+
+        private void writeData(ByteBuf data, ChannelPromise sent) {
+            if (!isWritable()) {
+                sent.setFailure(new ClosedChannelException());
+                return;
+            }
+            if (!stream.isHeadersSent()) {
+                http2.encoder()
+                        .writeHeaders(
+                                context,
+                                stream.id(),
+                                unsentHeaders(),
+                                0,
+                                false,
+                                context.newPromise());
+            }
+            http2.encoder().writeData(context, stream.id(), data, 0, false, sent);
+            http2.flush(context);
+        }
+
+        @Override
+        public void finish(Status status) {
+            context.executor()
+                    .execute(() -> {
+                        if (!isWritable()) {
+                            return;
+                        }
+                        if (!status.isOk()) {
+                            fail(status, false);
+                        } else {
+                            endGrpcCall(status);
+                            http2.encoder()
+                                    .writeHeaders(
+                                            context,
+                                            stream.id(),
+                                            trailers(status, false),
+                                            0,
+                                            true,
+                                            context.newPromise());
+                            http2.flush(context);
+                        }
+                    });
+        }
+
+        private Http2Headers unsentHeaders() {
+            Http2Headers headers = new DefaultHttp2Headers();
+            return stream.isHeadersSent()
+                    ? headers
+                    : headers.status("200").set("content-type", "application/grpc");
+        }
+
+        private Http2Headers trailers(Status status, boolean mayRetry) {
+            Http2Headers trailers = unsentHeaders().setInt("grpc-status", status.getCode().value());
             if (mayRetry) {
                 trailers.set(
                         CallMemory.RETRY_PUSHBACK_MILLIS.name(), CallMemory.RETRY_DELAY_MILLIS);
             }
-            return trailers.setInt("grpc-status", status.getCode().value())
-                    .set("grpc-message", status.getDescription());
+            String description = status.getDescription();
+            return description == null
+                    ? trailers
+                    : trailers.set("grpc-message", MESSAGE_ESCAPER.escape(description));
         }
 
         void release() {

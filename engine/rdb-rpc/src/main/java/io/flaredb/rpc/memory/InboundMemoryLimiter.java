@@ -17,6 +17,7 @@ import io.grpc.ServiceDescriptor;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2ConnectionHandler;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
@@ -138,6 +139,10 @@ public final class InboundMemoryLimiter {
         return memory == null ? Integer.MAX_VALUE : memory.maxMessageBytes();
     }
 
+    static ResponseWriter currentResponse() {
+        return Objects.requireNonNull(TRACER.get().response);
+    }
+
     private static @Nullable CallMemory currentCall() {
         MessageTracer tracer = TRACER.get();
         return tracer == null ? null : tracer.memory;
@@ -171,6 +176,7 @@ public final class InboundMemoryLimiter {
                 return new ServerCall.Listener<>() {};
             }
             TRACER.get().memory = memory;
+            TRACER.get().response = guard.startingResponse();
             return next.startCall(
                     new SimpleForwardingServerCall<>(call) {
                         @Override
@@ -186,6 +192,7 @@ public final class InboundMemoryLimiter {
     /** Confined to the connection's event loop. */
     private static final class MessageTracer extends ServerStreamTracer {
         private @Nullable CallMemory memory;
+        private @Nullable ResponseWriter response;
 
         @Override
         public Context filterContext(Context context) {

@@ -10,6 +10,7 @@ import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.Timer;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -22,6 +23,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class RpcMetrics extends ServerStreamTracer.Factory {
     private record Series(String fullMethodName, Status.Code code) {}
+
+    private static final ThreadLocal<Status> ACTUAL_STATUS = new ThreadLocal<>();
 
     private final MeterRegistry registry;
     private final Map<Series, Timer> unaryCalls = new ConcurrentHashMap<>();
@@ -41,6 +44,18 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         return status -> record(method, startNanos, status);
     }
 
+    /**
+     * Runs the cancellation of a call whose client receives a status that gRPC does not know about.
+     */
+    public static void recordAs(Status status, Runnable cancellation) {
+        ACTUAL_STATUS.set(status);
+        try {
+            cancellation.run();
+        } finally {
+            ACTUAL_STATUS.remove();
+        }
+    }
+
     private final class CallTracer extends ServerStreamTracer {
         private final long startNanos = registry.config().clock().monotonicTime();
         private volatile @Nullable MethodDescriptor<?, ?> method; // null unless the server has it
@@ -54,7 +69,12 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         public void streamClosed(Status status) {
             MethodDescriptor<?, ?> called = method;
             if (called != null) {
-                record(called, startNanos, status);
+                record(
+                        called,
+                        startNanos,
+                        status.isOk()
+                                ? status
+                                : Objects.requireNonNullElse(ACTUAL_STATUS.get(), status));
             }
         }
     }

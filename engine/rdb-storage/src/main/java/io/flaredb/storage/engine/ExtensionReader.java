@@ -19,4 +19,13 @@ public interface ExtensionReader {
 
     /** Visits the entries of a range in key order. */
     void scan(KeyRange range, Visitor visitor);
+
+    /**
+     * Visits the entries of a range in descending key order.
+     *
+     * @throws UnsupportedOperationException unless this reads a snapshot
+     */
+    default void scanBackward(KeyRange range, Visitor visitor) {
+        throw new UnsupportedOperationException("only a snapshot can be scanned backward");
+    }
 }

@@ -63,10 +63,19 @@ public final class ExtensionStorage implements ExtensionReader {
 
         @Override
         public void scan(KeyRange range, Visitor visitor) {
+            visit(range, false, visitor);
+        }
+
+        @Override
+        public void scanBackward(KeyRange range, Visitor visitor) {
+            visit(range, true, visitor);
+        }
+
+        private void visit(KeyRange range, boolean isBackward, Visitor visitor) {
             if (range.isEmpty()) {
                 return;
             }
-            try (EntryCursor cursor = snapshot.cursor(FAMILY, range, false)) {
+            try (EntryCursor cursor = snapshot.cursor(FAMILY, range, isBackward)) {
                 boolean wanted = true;
                 while (wanted && cursor.next()) {
                     wanted = visitor.visit(Bytes.wrap(cursor.key()), cursor.value());

@@ -1,23 +1,20 @@
 package io.flaredb.etcd.apply;
 
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.Payloads;
 
 /**
  * Bounds the memory and the time of a log entry. All replicas must use the same values.
  *
- * @param changedBytes the memory for the changes of an expensive write, or of the leases that an
- *     entry ends
- * @param readBytes the cost of the reads of an expensive write
+ * @param changedBytes the memory for the changes of the leases that an entry ends
+ * @param readBytes the cost of the comparisons of an expensive write
  * @param commandBytes the reads and changes of any other write, in addition to a multiple of its
  *     size
  * @param sharedBytes the amount by which those writes of one entry may exceed that together
- * @param responseBytes the size of a write's response
  * @param responseReadBytes the cost of the reads for the responses of a batch; further ones are
  *     left to a replay
  * @param sweepChanges the changes that one step of a sweep reads
  * @param sweepBytes the size of these changes, and the memory for one step that deletes further
- *     keys of an ended lease
+ *     keys of an ended lease or executes an expensive write
  * @param leases the maximum number of leases in a key space
  */
 record ApplyLimits(
@@ -25,7 +22,6 @@ record ApplyLimits(
         long readBytes,
         int commandBytes,
         int sharedBytes,
-        int responseBytes,
         int responseReadBytes,
         int sweepChanges,
         int sweepBytes,
@@ -36,7 +32,6 @@ record ApplyLimits(
                     256 << 20,
                     160 << 10,
                     4 << 20,
-                    Payloads.MAX_RESPONSE_BYTES,
                     16 << 20,
                     4_096,
                     8 << 20,

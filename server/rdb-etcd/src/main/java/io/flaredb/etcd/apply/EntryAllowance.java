@@ -25,9 +25,6 @@ final class EntryAllowance {
         }
     }
 
-    /** The limits of one write. */
-    record Meters(LongConsumer readBytes, LongConsumer changedBytes) {}
-
     /** Covers the reads and copies of the keys and values that a request itself contains. */
     private static final int BYTES_PER_REQUEST_BYTE = 8;
 
@@ -46,36 +43,32 @@ final class EntryAllowance {
         this.sharedBytes = limits.sharedBytes();
     }
 
-    Meters forOrdinaryWrite(int requestBytes) {
+    /** Returns the limit for the reads and the changes of a write. */
+    LongConsumer forOrdinaryWrite(int requestBytes) {
         long[] ownBytes = {limits.commandBytes() + (long) BYTES_PER_REQUEST_BYTE * requestBytes};
-        LongConsumer both =
-                bytes -> {
-                    long own = Math.min(bytes, ownBytes[0]);
-                    ownBytes[0] -= own;
-                    sharedBytes -= bytes - own;
-                    if (own < bytes && sharedBytes < 0) {
-                        throw new ExpensiveWriteException();
-                    }
-                };
-        return new Meters(both, both);
+        return bytes -> {
+            long own = Math.min(bytes, ownBytes[0]);
+            ownBytes[0] -= own;
+            sharedBytes -= bytes - own;
+            if (own < bytes && sharedBytes < 0) {
+                throw new ExpensiveWriteException();
+            }
+        };
     }
 
-    /** Throws {@link BlockedException} if the write needs another entry. */
-    Meters forExpensiveWrite() {
+    /**
+     * Returns the limit for the comparisons, or throws {@link BlockedException} if the write needs
+     * another entry.
+     */
+    LongConsumer forExpensiveWrite() {
         if (usedBytes > limits.sharedBytes()) {
             throw new BlockedException();
         }
         exhaust();
-        return new Meters(
-                ByteLimit.rejecting(
-                        limits.readBytes(),
-                        "the write would read",
-                        "use fewer or smaller ranges, or compact the deleted keys"),
-                ByteLimit.rejecting(
-                                limits.changedBytes(),
-                                "the deletions and the kept values of the write would take",
-                                "use smaller ranges or transactions")
-                        .andThen(memory));
+        return ByteLimit.rejecting(
+                limits.readBytes(),
+                "the comparisons of the write would read",
+                "use fewer or smaller ranges, or compact the deleted keys");
     }
 
     /** Returns the memory that is left for deleting the keys of leases. */

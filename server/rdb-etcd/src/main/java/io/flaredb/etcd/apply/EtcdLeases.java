@@ -126,11 +126,11 @@ final class EtcdLeases {
     /**
      * Ends a lease, and deletes its keys in one revision. If they exceed a whole allowance, later
      * entries delete the rest in small steps. Returns false, without a change, if the keys need a
-     * new allowance.
+     * new allowance, or if a write is pending.
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
         EntryAllowance allowance = update.allowance();
-        if (!allowance.tryScanLease(id)) {
+        if (MvccReader.hasPendingWrite(update.state()) || !allowance.tryScanLease(id)) {
             return false;
         }
         long maxBytes =

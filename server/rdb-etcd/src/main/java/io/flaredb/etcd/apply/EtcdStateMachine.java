@@ -10,8 +10,10 @@ import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.TxnRunner;
+import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
@@ -51,9 +53,12 @@ public final class EtcdStateMachine implements StateMachineExtension {
         try {
             layout.checkRecord(key, value);
             if (layout.isState(key)) {
+                KeySpaceState state = MvccReader.parseState(value.unsafeArray());
                 return Bytes.wrap(
-                        MvccReader.parseState(value.unsafeArray()).toBuilder()
+                        state.toBuilder()
                                 .setSweepDeadlineMs(1)
+                                .setWriteDeadlineMs(MvccReader.hasPendingWrite(state) ? 1 : 0)
+                                .clearWriteEndMs()
                                 .build()
                                 .toByteArray());
             }
@@ -143,12 +148,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
                 case ALARM ->
                         response.setAlarm(SpaceAlarms.change(update.state(), request.getAlarm()));
-                case DUE_WORK -> {
-                    leases.expire(request.getDueWork());
-                    if (request.getDueWork().getSweep()) {
-                        new HistorySweeper(update).step();
-                    }
-                }
+                case DUE_WORK -> doDueWork(request.getDueWork(), leases, update);
                 default ->
                         throw new IllegalArgumentException(
                                 "request is " + request.getRequestCase() + "; it must be a write");
@@ -156,16 +156,25 @@ public final class EtcdStateMachine implements StateMachineExtension {
             return retain(response.setRevision(update.state().getRevision()).build());
         }
 
+        private static void doDueWork(DueWork work, EtcdLeases leases, KeySpaceUpdate update) {
+            leases.expire(work);
+            if (MvccReader.hasPendingWrite(
+                    update.state())) { // also for leases, because they wait for it
+                new SteppedWrite(update).resume();
+            } else if (work.getSweep()) {
+                new HistorySweeper(update).step(work.getHeldRevision());
+            }
+            if (work.getSweep()) { // only a write puts the record back in the leader's deadline
+                // queue
+                update.writer().putState(update.state().build());
+            }
+        }
+
         /** A large response is left to a replay on a read thread, which only the leader runs. */
         private CommandResult.Opaque write(KeySpaceRequest request, KeySpaceUpdate update) {
             long revision = update.state().getRevision();
-            KeySpaceResponse response =
-                    update.write(
-                            request,
-                            request.getIsExpensive()
-                                    ? allowance.forExpensiveWrite()
-                                    : allowance.forOrdinaryWrite(request.getSerializedSize()),
-                            responseReads);
+            KeySpaceResponse response = update.write(request, responseReads);
+
             Bytes details =
                     response == null || response.getSerializedSize() > MAX_DETAILS_BYTES
                             ? Bytes.EMPTY

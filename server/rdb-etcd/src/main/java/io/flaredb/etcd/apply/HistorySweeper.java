@@ -23,6 +23,11 @@ final class HistorySweeper {
     /** Leaves the apply thread to the writes of clients. */
     private static final long STEP_PAUSE_MILLIS = 50;
 
+    private static final long POSTPONE_MILLIS = 500;
+
+    /** A reader must not be able to keep the history forever. */
+    private static final long MAX_POSTPONED_MILLIS = 600_000;
+
     private final KeySpaceUpdate update;
     private final KeySpaceState.Builder state;
 
@@ -46,11 +51,20 @@ final class HistorySweeper {
                 .setSweepDeadlineMs(update.regionTimeMillis() + delayMillis);
     }
 
-    void step() {
-        if (state.getSweepDeadlineMs() == 0) {
+    /** Continues a sweep that is due, unless a read holds a revision that it would delete. */
+    void step(long heldRevision) {
+        if (state.getSweepDeadlineMs() == 0
+                || state.getSweepDeadlineMs() > update.regionTimeMillis()) {
             return;
         }
         long target = Math.max(state.getSweepTarget(), state.getSweepRevision());
+        if (heldRevision != 0
+                && heldRevision < target
+                && state.getSweepPostponedMs() < MAX_POSTPONED_MILLIS) {
+            state.setSweepPostponedMs(state.getSweepPostponedMs() + POSTPONE_MILLIS)
+                    .setSweepDeadlineMs(update.regionTimeMillis() + POSTPONE_MILLIS);
+            return;
+        }
         ApplyLimits limits = update.limits();
         List<KeyChange> changes = new ArrayList<>();
         long[] sizeBytes = {0};
@@ -74,6 +88,9 @@ final class HistorySweeper {
         state.setSweepRevision(next.revision())
                 .setSweepOrdinal(next.ordinal())
                 .setSweepDeadlineMs(isDone ? 0 : update.regionTimeMillis() + STEP_PAUSE_MILLIS);
+        if (isDone) {
+            state.clearSweepPostponedMs();
+        }
         if (isDone && target < state.getCompactRevision()) {
             schedule(DELAY_MILLIS);
         }

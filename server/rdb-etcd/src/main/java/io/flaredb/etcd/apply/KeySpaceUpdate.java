@@ -1,7 +1,6 @@
 package io.flaredb.etcd.apply;
 
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -85,13 +84,15 @@ final class KeySpaceUpdate {
      *
      * @param responseReads is charged for the reads that only the response needs
      */
-    @Nullable KeySpaceResponse write(
-            KeySpaceRequest request, EntryAllowance.Meters meters, LongConsumer responseReads) {
+    @Nullable KeySpaceResponse write(KeySpaceRequest request, LongConsumer responseReads) {
+        SteppedWrite steps = new SteppedWrite(this);
+        steps.checkMayStart(request.getIsExpensive());
+        LongConsumer costBytes =
+                request.getIsExpensive()
+                        ? allowance.forExpensiveWrite()
+                        : allowance.forOrdinaryWrite(request.getSerializedSize());
         long revision = state.getRevision();
-        ExtensionBatch changes = batch.extensions().newChild();
-        MvccWriter tentative = new MvccWriter(changes, reader().layout());
-        MvccReader metered = tentative.reader().metered(meters.readBytes());
-        TxnPlan plan = TxnPlan.of(request, metered, revision);
+        TxnPlan plan = TxnPlan.of(request, reader().metered(costBytes), revision);
         if (request.hasPut()) { // etcd checks the lease first only outside a transaction
             checkLease(request.getPut());
         }
@@ -100,14 +101,17 @@ final class KeySpaceUpdate {
             checkLease(operation.getRequestPut());
         });
         plan.checkRevisions(state.getCompactRevision(), revision);
+        if (request.getIsExpensive()) {
+            steps.start(plan);
+            return null;
+        }
+        ExtensionBatch changes = batch.extensions().newChild();
         TxnRunner runner =
-                new TxnRunner(
-                        metered,
-                        tentative.reader().metered(responseReads),
-                        tentative,
+                TxnRunner.writing(
+                        new MvccWriter(changes, reader().layout()),
                         revision,
-                        ByteLimit.ofResponse(limits.responseBytes()),
-                        meters.changedBytes());
+                        costBytes,
+                        responseReads);
         KeySpaceResponse response = runner.run(request, plan);
         batch.extensions().addAll(changes);
         state.setRevision(runner.revision());

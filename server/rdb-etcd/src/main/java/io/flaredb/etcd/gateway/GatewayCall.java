@@ -1,7 +1,10 @@
 package io.flaredb.etcd.gateway;
 
+import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.rpc.memory.ResponseWriter;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Metadata;
@@ -12,7 +15,10 @@ import io.grpc.ServerCallHandler;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
+import java.io.InputStream;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
@@ -26,7 +32,7 @@ import org.slf4j.LoggerFactory;
  * <p>A service may call it from any thread. The listener runs on the connection's event loop, which
  * also owns the fields that are not volatile.
  */
-final class GatewayCall<Q, R> extends ServerCall<Q, R> {
+final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter {
     private static final Logger LOG = LoggerFactory.getLogger(GatewayCall.class);
 
     /** The default of gRPC. */
@@ -38,7 +44,8 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
     private final HttpResponder responder;
     private final Consumer<Status> onEnded;
     private final boolean streamsResponses;
-    private final Context.CancellableContext context = Context.ROOT.withCancellation();
+    private final Context.CancellableContext context =
+            Context.ROOT.withValue(OF_OTHER_TRANSPORT, this).withCancellation();
     private final AtomicLong unsentBytes = new AtomicLong();
     private volatile int readyThresholdBytes = READY_THRESHOLD_BYTES;
     private volatile boolean cancelled;
@@ -130,6 +137,33 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
         });
     }
 
+    @Override
+    public void write(
+            Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent) {
+        for (var json = new JsonTranscoder(type, CodedInputStream.newInstance(message));
+                json.hasNext(); ) {
+            byte[] piece = json.next();
+            CompletableFuture<Boolean> sent = new CompletableFuture<>();
+            responder
+                    .loop()
+                    .execute(() ->
+                            responder
+                                    .sendPiece(piece)
+                                    .addListener(write -> {
+                                        var _ =
+                                                write.isSuccess()
+                                                        ? sent.complete(true)
+                                                        : sent.completeExceptionally(write.cause());
+                                    }));
+            awaitSent.accept(sent);
+        }
+    }
+
+    @Override
+    public void finish(Status status) {
+        onLoop(() -> respond(status));
+    }
+
     private void onSent(int sizeBytes) {
         long remaining = unsentBytes.addAndGet(-sizeBytes);
         if (remaining < readyThresholdBytes && remaining + sizeBytes >= readyThresholdBytes) {
@@ -155,7 +189,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
 
     @Override
     public void close(Status status, Metadata trailers) {
-        onLoop(() -> respond(status));
+        finish(status);
     }
 
     private void respond(Status status) {
@@ -163,12 +197,14 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> {
             return;
         }
         result = status;
-        if (streamsResponses) {
+        if (streamsResponses || (status.isOk() && responder.hasStarted())) {
             responder.sendLastPart(
                     JsonResponses.httpStatusOf(status),
                     status.isOk() ? Unpooled.EMPTY_BUFFER : JsonResponses.error(status, true));
         } else if (status.isOk() && unaryResponse != null) {
             responder.send(unaryResponse);
+        } else if (responder.hasStarted()) {
+            responder.abort();
         } else {
             responder.fail(status);
         }

@@ -6,6 +6,7 @@ import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultFullHttpResponse;
+import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultHttpContent;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultHttpResponse;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.DefaultLastHttpContent;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpHeaderNames;
@@ -98,6 +99,16 @@ final class HttpResponder {
             suffix += "\r\n";
         }
         return context.writeAndFlush(message.between(prefix, suffix));
+    }
+
+    /** Sends a piece of a body of unknown length, which {@link #sendLastPart} ends. */
+    Future<?> sendPiece(byte[] piece) {
+        startStream(HttpResponseStatus.OK);
+        return context.writeAndFlush(new DefaultHttpContent(Unpooled.wrappedBuffer(piece)));
+    }
+
+    boolean hasStarted() {
+        return started;
     }
 
     /** Ends a stream. The status applies only if no message has been sent. */

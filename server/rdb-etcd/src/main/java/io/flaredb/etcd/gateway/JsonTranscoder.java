@@ -44,7 +44,11 @@ final class JsonTranscoder {
     private int remainingValueBytes;
 
     JsonTranscoder(Descriptor type, byte[] message) {
-        input = CodedInputStream.newInstance(message);
+        this(type, CodedInputStream.newInstance(message));
+    }
+
+    JsonTranscoder(Descriptor type, CodedInputStream message) {
+        input = message;
         open.push(new OpenObject(type, Integer.MAX_VALUE));
         text.append('{');
     }

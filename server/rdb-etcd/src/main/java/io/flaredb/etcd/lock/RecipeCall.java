@@ -14,6 +14,7 @@ import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.service.CompositeCall;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.KvResponse;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -121,15 +122,17 @@ final class RecipeCall {
 
     /** An abort does not end this wait, so a later cleanup cannot overtake the write. */
     TxnResponse txn(TxnRequest.Builder request) {
-        return join(kv.txn(request.build(), context));
+        return join(kv.txn(request.build(), context).thenCompose(KvResponse::toMessage));
     }
 
     DeleteRangeResponse delete(ByteString key) {
-        return join(kv.deleteRange(DeleteRangeRequest.newBuilder().setKey(key).build(), context));
+        return join(
+                kv.deleteRange(DeleteRangeRequest.newBuilder().setKey(key).build(), context)
+                        .thenCompose(KvResponse::toMessage));
     }
 
     RangeResponse range(RangeRequest.Builder request) {
-        var response = kv.range(request.build(), readContext);
+        var response = kv.range(request.build(), readContext).thenCompose(KvResponse::toMessage);
         await(response);
         hold(join(response).getSerializedSize());
         return join(response);

@@ -30,15 +30,7 @@ public final class ByteLimit implements LongConsumer {
                                 "%s more than %d bytes; %s".formatted(subject, maxBytes, remedy)));
     }
 
-    /** Returns a limit for the entries of a response that is not read in pages. */
-    public static ByteLimit ofResponse(long maxBytes) {
-        return rejecting(
-                maxBytes,
-                "the response would have",
-                "request fewer entries or no previous values, or read in key order outside a transaction");
-    }
-
-    /** Counts bytes, and throws if they exceed the limit. A negative number is a refund. */
+    /** Counts bytes, and throws if they exceed the limit. */
     @Override
     public void accept(long bytes) {
         usedBytes += bytes;

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
 import io.grpc.Status;
+import java.util.Objects;
 
 /** The errors of etcd's API. Go clients compare the exact text. */
 public enum EtcdError {
@@ -40,5 +41,10 @@ public enum EtcdError {
 
     public EtcdException exception() {
         return new EtcdException(status);
+    }
+
+    public boolean isCauseOf(Throwable failure) {
+        return Objects.equals(
+                status().getDescription(), Status.fromThrowable(failure).getDescription());
     }
 }

@@ -9,6 +9,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeyChangeOrBuilder;
+import io.flaredb.etcd.proto.PendingWrite;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 
@@ -23,6 +24,7 @@ import java.nio.charset.StandardCharsets;
  * 'h' [key]                        KeyChange without key and value: the key's last change
  * 'l' [lease i64]                  LeaseRecord
  * 'o' [user]                       Int64Value: the number of the user's leases
+ * 'p'                              PendingWrite
  * 's'                              KeySpaceState
  * 'v' [revision i64][ordinal i32]  a large value
  * </pre>
@@ -37,6 +39,7 @@ public record KeySpaceLayout(Namespace namespace) {
     private static final byte HEAD = 'h';
     private static final byte LEASE = 'l';
     private static final byte OWNER = 'o';
+    private static final byte PENDING_WRITE = 'p';
     private static final byte STATE = 's';
     private static final byte VALUE = 'v';
 
@@ -78,6 +81,10 @@ public record KeySpaceLayout(Namespace namespace) {
 
     public Bytes state() {
         return finish(start(STATE, 0));
+    }
+
+    public Bytes pendingWrite() {
+        return finish(start(PENDING_WRITE, 0));
     }
 
     public Bytes change(ChangePosition position) {
@@ -172,6 +179,11 @@ public record KeySpaceLayout(Namespace namespace) {
                             case HEAD -> isValid(MvccReader.parse(KeyChange.parser(), content));
                             case OWNER ->
                                     MvccReader.parse(Int64Value.parser(), content).getValue() > 0;
+                            case PENDING_WRITE ->
+                                    restBytes == 0
+                                            && MvccReader.parse(PendingWrite.parser(), content)
+                                                            .getOrdinal()
+                                                    >= 0;
                             case VALUE -> restBytes == Long.BYTES + Integer.BYTES;
                             default -> isLease(stored) || isState(stored);
                         };

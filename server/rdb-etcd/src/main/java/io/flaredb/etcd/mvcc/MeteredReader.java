@@ -23,12 +23,19 @@ record MeteredReader(ExtensionReader storage, LongConsumer costBytes) implements
 
     @Override
     public void scan(KeyRange range, Visitor visitor) {
+        storage.scan(range, startScan(visitor));
+    }
+
+    @Override
+    public void scanBackward(KeyRange range, Visitor visitor) {
+        storage.scanBackward(range, startScan(visitor));
+    }
+
+    private Visitor startScan(Visitor visitor) {
         costBytes.accept(SEEK_BYTES);
-        storage.scan(
-                range,
-                (key, value) -> {
-                    costBytes.accept((long) ENTRY_BYTES + key.size() + value.length);
-                    return visitor.visit(key, value);
-                });
+        return (key, value) -> {
+            costBytes.accept((long) ENTRY_BYTES + key.size() + value.length);
+            return visitor.visit(key, value);
+        };
     }
 }

@@ -11,6 +11,7 @@ import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
 import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
@@ -92,7 +93,8 @@ public final class MvccReader {
     public KeySpaceState state(long versionBase) {
         byte[] stored = storage.get(layout.state());
         KeySpaceState state = stored == null ? INITIAL : parseState(stored);
-        if (Long.compareUnsigned(versionBase, state.getVersionBase()) <= 0) {
+        if (Long.compareUnsigned(versionBase, state.getVersionBase()) <= 0
+                || hasPendingWrite(state)) {
             return state;
         }
         // This bound does not depend on the backup, so backups can be restored in any order.
@@ -106,6 +108,19 @@ public final class MvccReader {
                 .setSweepDeadlineMs(1)
                 .setVersionBase(versionBase)
                 .build();
+    }
+
+    /** Returns whether a part of the next revision is stored. Reads do not see that part. */
+    public static boolean hasPendingWrite(KeySpaceStateOrBuilder state) {
+        return state.getWriteDeadlineMs() != 0;
+    }
+
+    /** Returns the rest of the pending write, which has no operations if there is none. */
+    public PendingWrite pendingWrite() {
+        byte[] stored = storage.get(layout.pendingWrite());
+        return stored == null
+                ? PendingWrite.getDefaultInstance()
+                : parse(PendingWrite.parser(), stored);
     }
 
     /** Throws {@link EtcdException} if the key space has only a part of an import. */
@@ -178,16 +193,55 @@ public final class MvccReader {
             var _ = found == null || visitor.test(found);
             return;
         }
-        storage.scan(
-                layout.heads(KeySpaceLayout.rangeOf(key, rangeEnd)),
-                (head, stored) -> {
-                    KeyVersion found =
-                            versionBefore(
-                                    layout.keyOfHead(head),
-                                    parse(KeyChange.parser(), stored),
-                                    before);
+        scanRange(KeySpaceLayout.rangeOf(key, rangeEnd), false, before, visitor);
+    }
+
+    /** Like {@link #scan}. Only a snapshot can be scanned backward. */
+    void scanRange(
+            KeyRange keys,
+            boolean isBackward,
+            ChangePosition before,
+            Predicate<KeyVersion> visitor) {
+        ExtensionReader.Visitor heads =
+                decoding((key, head) -> {
+                    KeyVersion found = versionBefore(key, head, before);
                     return found == null || visitor.test(found);
                 });
+        if (isBackward) {
+            storage.scanBackward(layout.heads(keys), heads);
+        } else {
+            storage.scan(layout.heads(keys), heads);
+        }
+    }
+
+    /**
+     * Visits the last change of each key, also if it is a deletion, until the visitor returns
+     * false.
+     */
+    public void scanHeads(KeyRange keys, BiPredicate<ByteString, KeyChange> visitor) {
+        storage.scan(layout.heads(keys), decoding(visitor));
+    }
+
+    private ExtensionReader.Visitor decoding(BiPredicate<ByteString, KeyChange> visitor) {
+        return (head, stored) ->
+                visitor.test(layout.keyOfHead(head), parse(KeyChange.parser(), stored));
+    }
+
+    /** Counts the keys of a range. It reads the history only for a key whose head cannot tell. */
+    long count(KeyRange keys, ChangePosition before) {
+        long[] count = {0};
+        scanHeads(
+                keys,
+                (key, head) -> {
+                    boolean isKnownToExist =
+                            head.getVersion() == 0
+                                    ? !ChangePosition.of(head).isBefore(before)
+                                            && ChangePosition.previousOf(head).isBefore(before)
+                                    : head.getCreateRevision() < before.revision();
+                    count[0] += isKnownToExist || versionBefore(key, head, before) != null ? 1 : 0;
+                    return true;
+                });
+        return count[0];
     }
 
     public ByteString value(KeyVersion version) {

@@ -5,6 +5,8 @@ import com.google.protobuf.Int64Value;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.PendingWrite;
+import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.storage.engine.ExtensionBatch;
 import org.jspecify.annotations.Nullable;
@@ -44,6 +46,19 @@ public final class MvccWriter {
             change.setCreateRevision(position.revision()).setVersion(1);
         }
         append(position, key, value, head, change);
+    }
+
+    /** Executes a put. If it keeps the value or the lease, it needs the key's previous version. */
+    public void put(ChangePosition position, PutRequest request, @Nullable KeyVersion previous) {
+        put(
+                position,
+                request.getKey(),
+                previous != null && request.getIgnoreValue()
+                        ? reader.value(previous)
+                        : request.getValue(),
+                previous != null && request.getIgnoreLease()
+                        ? previous.change().getLease()
+                        : request.getLease());
     }
 
     /**
@@ -116,6 +131,15 @@ public final class MvccWriter {
 
     public void putState(KeySpaceState state) {
         batch.put(layout.state(), state.toByteArray());
+    }
+
+    /** Stores the rest of a write, or deletes the record if no operation is left. */
+    public void putPendingWrite(PendingWrite write) {
+        if (write.getOperationsCount() > 0) {
+            batch.put(layout.pendingWrite(), write.toByteArray());
+        } else {
+            batch.delete(layout.pendingWrite());
+        }
     }
 
     public void putLease(long id, LeaseRecord lease) {

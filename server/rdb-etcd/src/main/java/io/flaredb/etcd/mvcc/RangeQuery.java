@@ -1,53 +1,74 @@
 package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.proto.DeferredEntries;
 import io.flaredb.etcd.proto.KeyChange;
+import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.RangeRequest;
-import io.flaredb.etcd.proto.RangeResponse;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
-import java.util.function.LongConsumer;
+import java.util.PriorityQueue;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
-/** Evaluates one {@link RangeRequest}. It reads only the values that it returns or sorts by. */
+/**
+ * Selects the entries of a {@link RangeRequest} in one scan, and keeps only as many as fit a size.
+ * It reads only the values that it returns or sorts by. Each instance runs once.
+ */
 public final class RangeQuery {
-    private static final long NO_LIMIT = Integer.MAX_VALUE;
+    private static final int PAGE_BYTES = 1 << 20;
+
+    /** Each page of a result that is not in key order scans the whole range. */
+    private static final int SORTED_PAGE_BYTES = 8 << 20;
 
     private final MvccReader reader;
     private final RangeRequest request;
-    private final LongConsumer heldBytes;
-    private final long limit;
+    private final ChangePosition before;
+    private final long maxBytes;
     private final boolean sortsByValue;
-    private final List<KeyVersion> found = new ArrayList<>();
+    private final List<KeyVersion> kept = new ArrayList<>();
+    private long keptBytes;
+    private long visited;
+    private boolean hasStoppedEarly;
 
-    private long pageBytes = Long.MAX_VALUE;
-    private boolean needsCount = true;
-    private ByteString resumeKey = ByteString.EMPTY;
-    private long count;
-    private boolean hasMore;
+    // The entries that pass the filter, whether they are kept or not.
+    private long matches;
+    private long encodedBytes;
+    private long largestEntryBytes;
+    private ByteString lastKey = ByteString.EMPTY;
 
     /**
      * Creates a query.
      *
-     * @param heldBytes is charged for an entry before the query keeps it, and refunded if the query
-     *     drops it
+     * @param before replaces the revision of the request
+     * @param maxBytes the size of the kept entries. If it is positive, the first one always fits.
      */
-    public RangeQuery(MvccReader reader, RangeRequest request, LongConsumer heldBytes) {
+    public RangeQuery(
+            MvccReader reader, RangeRequest request, ChangePosition before, long maxBytes) {
         this.reader = reader;
         this.request = request;
-        this.heldBytes = heldBytes;
-        this.limit = request.getLimit() > 0 ? Math.min(request.getLimit(), NO_LIMIT) : NO_LIMIT;
+        this.before = before;
+        this.maxBytes = maxBytes;
         this.sortsByValue = request.getSortTarget() == RangeRequest.SortTarget.VALUE;
     }
 
-    /** Returns whether the result is in ascending key order, so that it can be read in pages. */
-    public static boolean isInKeyOrder(RangeRequest request) {
-        return request.getSortTarget() == RangeRequest.SortTarget.KEY
-                && request.getSortOrder() != RangeRequest.SortOrder.DESCEND;
+    /** Returns the size of the pages in which a large result is read. */
+    public static int pageBytesOf(RangeRequest request) {
+        return sortsByKey(request) ? PAGE_BYTES : SORTED_PAGE_BYTES;
     }
 
-    public static boolean hasFilter(RangeRequest request) {
+    private static boolean sortsByKey(RangeRequest request) {
+        return request.getSortTarget() == RangeRequest.SortTarget.KEY;
+    }
+
+    private boolean isDescending() {
+        return request.getSortOrder() == RangeRequest.SortOrder.DESCEND;
+    }
+
+    private static boolean hasFilter(RangeRequest request) {
         return (request.getMinModRevision()
                         | request.getMaxModRevision()
                         | request.getMinCreateRevision()
@@ -55,97 +76,182 @@ public final class RangeQuery {
                 != 0;
     }
 
-    /**
-     * Ends a result in key order at about this size; see {@link #resumeKey}.
-     *
-     * @param omitsCount whether the caller already has the count
-     */
-    public RangeQuery inPages(long sizeBytes, boolean omitsCount) {
-        pageBytes = sizeBytes;
-        needsCount = !omitsCount;
-        return this;
-    }
-
-    /** Returns the first key of the next page, or an empty key if the result is complete. */
-    public ByteString resumeKey() {
-        return resumeKey;
+    private long limit() {
+        return request.getLimit() > 0 ? request.getLimit() : Long.MAX_VALUE;
     }
 
     /**
-     * Returns the response without its header.
+     * Returns the next entries of the result. Descending key order needs a snapshot.
      *
-     * @param current the position at which to read unless the request has a revision
+     * @param afterKey the last key of the previous page, or an empty key
      */
-    public RangeResponse.Builder run(ChangePosition current) {
-        return select(current).response(reader);
+    public List<KeyValue> page(ByteString afterKey, long maxEntries) {
+        if (sortsByKey(request)) {
+            scan(
+                    afterKey,
+                    isDescending(),
+                    each ->
+                            !passesFilter(each.change())
+                                    || (tryKeep(each) && kept.size() < maxEntries));
+        } else {
+            keepFirstSorted(afterKey.isEmpty() ? null : reader.get(afterKey, before), maxEntries);
+        }
+        return entries();
     }
 
-    /** Finds the entries of the response, and charges for their values without reading them. */
-    RangeQuery select(ChangePosition current) {
-        ChangePosition before =
-                request.getRevision() > 0 ? ChangePosition.after(request.getRevision()) : current;
-        reader.scan(request.getKey(), request.getRangeEnd(), before, this::visit);
-        if (!isInKeyOrder(request)) {
-            sortAndTruncate();
+    /** Measures the whole result, and keeps its entries if they all fit. */
+    void select(boolean mayScanBackward) {
+        if (!sortsByKey(request) || (isDescending() && !mayScanBackward)) {
+            keepFirstSorted(null, limit());
+            return;
         }
-        if (!request.getKeysOnly() && !sortsByValue) {
-            found.forEach(each -> heldBytes.accept(each.change().getValueSize()));
-        }
-        return this;
+        scan(
+                ByteString.EMPTY,
+                isDescending(),
+                each -> {
+                    visited++;
+                    if (!passesFilter(each.change())) {
+                        return true;
+                    }
+                    hasStoppedEarly = matches == limit();
+                    if (!hasStoppedEarly) {
+                        var _ = kept.size() == matches && tryKeep(each);
+                        measure(each);
+                    }
+                    return !hasStoppedEarly;
+                });
     }
 
-    /** Reads the values of the selected entries. Call it once. */
-    RangeResponse.Builder response(MvccReader values) {
-        var response = RangeResponse.newBuilder().setCount(count).setMore(hasMore);
-        Collections.reverse(found);
-        while (!found.isEmpty()) { // frees each version when its entry is built
-            KeyVersion next = found.removeLast();
-            response.addKvs(
-                    request.getKeysOnly()
-                            ? next.toKeyValue(ByteString.EMPTY)
-                            : values.keyValue(next));
-        }
-        return response;
+    boolean hasMore() {
+        return hasStoppedEarly || matches > limit();
     }
 
-    private boolean visit(KeyVersion version) {
-        count++;
-        if (request.getCountOnly() || !passesFilter(version.change())) {
-            return true;
-        }
-        if (isInKeyOrder(request)) {
-            return addInKeyOrder(version) || needsCount;
-        }
-        // Without a sort order or a filter, etcd applies the limit before it sorts.
-        if (request.getSortOrder() != RangeRequest.SortOrder.NONE
-                || hasFilter(request)
-                || count <= limit + 1) {
-            heldBytes.accept(sizeOf(version));
-            found.add(sortsByValue ? withValue(version) : version);
-            if (found.size() > limit + limit / 4) {
-                sortAndTruncate();
-            }
-        }
-        return true;
+    boolean hasKeptAll() {
+        return kept.size() == Math.min(matches, limit());
     }
 
-    /** Returns whether the page has room for further keys. */
-    private boolean addInKeyOrder(KeyVersion version) {
-        if (!resumeKey.isEmpty()) {
+    long keptBytes() {
+        return keptBytes;
+    }
+
+    /** Returns the number of keys in the range, regardless of the limit and the filter. */
+    long count(KeyCounts.Counter counter) {
+        if (!hasStoppedEarly) {
+            return visited;
+        }
+        long count = counter.count(keys(), before);
+        if (!isDescending()
+                && !hasFilter(request)) { // a client that reads in pages asks for this next
+            counter.remember(keysAfter(lastKey, false), before, count - matches);
+        }
+        return count;
+    }
+
+    /** Reads the values of the kept entries. */
+    List<KeyValue> entries() {
+        List<KeyValue> entries = new ArrayList<>(kept.size());
+        kept.forEach(each ->
+                entries.add(
+                        request.getKeysOnly()
+                                ? each.toKeyValue(ByteString.EMPTY)
+                                : reader.keyValue(each)));
+        return entries;
+    }
+
+    /** Describes the result for reading it in pages. */
+    DeferredEntries.Builder defer() {
+        return DeferredEntries.newBuilder()
+                .setRange(request)
+                .setRevision(before.revision())
+                .setOrdinal(before.ordinal())
+                .setCount(Math.min(matches, limit()))
+                .setEncodedBytes(matches > limit() ? 0 : encodedBytes)
+                .setLargestEntryBytes(largestEntryBytes);
+    }
+
+    private KeyRange keys() {
+        return KeySpaceLayout.rangeOf(request.getKey(), request.getRangeEnd());
+    }
+
+    private KeyRange keysAfter(ByteString key, boolean isBackward) {
+        Bytes last = Bytes.wrap(key.toByteArray());
+        return keys().intersect(
+                        isBackward
+                                ? new KeyRange(Bytes.EMPTY, last)
+                                : new KeyRange(last.next(), Bytes.EMPTY));
+    }
+
+    private void scan(ByteString afterKey, boolean isBackward, Predicate<KeyVersion> visitor) {
+        if (request.getRangeEnd().isEmpty()) {
+            reader.scan(request.getKey(), ByteString.EMPTY, before, visitor);
+        } else {
+            reader.scanRange(
+                    afterKey.isEmpty() ? keys() : keysAfter(afterKey, isBackward),
+                    isBackward,
+                    before,
+                    visitor);
+        }
+    }
+
+    private void measure(KeyVersion version) {
+        matches++;
+        encodedBytes += version.encodedBytes(!request.getKeysOnly());
+        largestEntryBytes = Math.max(largestEntryBytes, sizeOf(version));
+        lastKey = version.key();
+    }
+
+    private boolean fits(int entries, long bytes) {
+        return bytes <= maxBytes || entries <= (maxBytes > 0 ? 1 : 0);
+    }
+
+    private boolean tryKeep(KeyVersion version) {
+        if (!fits(kept.size() + 1, keptBytes + sizeOf(version))) {
             return false;
         }
-        if (found.size() == limit) {
-            hasMore = true;
-            return false;
-        }
-        if (pageBytes <= 0) {
-            resumeKey = version.key();
-            return false;
-        }
-        pageBytes -= version.sizeBytes(!request.getKeysOnly());
-        heldBytes.accept(sizeOf(version));
-        found.add(version);
-        return true;
+        keptBytes += sizeOf(version);
+        return kept.add(version);
+    }
+
+    /** Keeps the entries that follow {@code previous} in the sort order. */
+    private void keepFirstSorted(@Nullable KeyVersion previous, long maxEntries) {
+        Comparator<KeyVersion> order = order();
+        KeyVersion start = previous == null ? null : sortable(previous);
+        PriorityQueue<KeyVersion> first = new PriorityQueue<>(order.reversed());
+        // Without a sort order or a filter, etcd reads one key beyond the limit, and then sorts.
+        boolean sortsAll =
+                request.getSortOrder() != RangeRequest.SortOrder.NONE || hasFilter(request);
+        scan(
+                ByteString.EMPTY,
+                false,
+                new Predicate<>() {
+                    private @Nullable KeyVersion firstDropped;
+
+                    @Override
+                    public boolean test(KeyVersion version) {
+                        boolean isRead = visited++ <= limit() || sortsAll;
+                        if (isRead && passesFilter(version.change())) {
+                            measure(version);
+                            offer(sortable(version));
+                        }
+                        return true;
+                    }
+
+                    private void offer(KeyVersion version) {
+                        if ((start != null && order.compare(version, start) <= 0)
+                                || (firstDropped != null
+                                        && order.compare(version, firstDropped) > 0)) {
+                            return;
+                        }
+                        first.add(version);
+                        keptBytes += sizeOf(version);
+                        while (first.size() > maxEntries || !fits(first.size(), keptBytes)) {
+                            firstDropped = first.remove();
+                            keptBytes -= sizeOf(firstDropped);
+                        }
+                    }
+                });
+        kept.addAll(first);
+        kept.sort(order);
     }
 
     private boolean passesFilter(KeyChange change) {
@@ -164,17 +270,19 @@ public final class RangeQuery {
     }
 
     private long sizeOf(KeyVersion version) {
-        return version.sizeBytes(sortsByValue);
+        return version.sizeBytes(sortsByValue || !request.getKeysOnly());
     }
 
-    private KeyVersion withValue(KeyVersion version) {
-        return new KeyVersion(
-                version.key(),
-                version.change().toBuilder().setValue(reader.value(version)).build());
+    private KeyVersion sortable(KeyVersion version) {
+        return sortsByValue
+                ? new KeyVersion(
+                        version.key(),
+                        version.change().toBuilder().setValue(reader.value(version)).build())
+                : version;
     }
 
-    /** The sort is stable, so keys with equal values stay in key order. */
-    private void sortAndTruncate() {
+    /** Keys with equal values are in ascending key order. */
+    private Comparator<KeyVersion> order() {
         Comparator<ByteString> bytewise = ByteString.unsignedLexicographicalComparator();
         Comparator<KeyVersion> order =
                 switch (request.getSortTarget()) {
@@ -185,13 +293,6 @@ public final class RangeQuery {
                     case MOD -> Comparator.comparingLong(each -> each.change().getRevision());
                     case VALUE -> Comparator.comparing(each -> each.change().getValue(), bytewise);
                 };
-        found.sort(
-                request.getSortOrder() == RangeRequest.SortOrder.DESCEND
-                        ? order.reversed()
-                        : order);
-        while (found.size() > limit) {
-            hasMore = true;
-            heldBytes.accept(-sizeOf(found.removeLast()));
-        }
+        return (isDescending() ? order.reversed() : order).thenComparing(KeyVersion::key, bytewise);
     }
 }

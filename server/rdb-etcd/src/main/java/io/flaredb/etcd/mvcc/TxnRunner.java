@@ -9,6 +9,7 @@ import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.PutResponse;
 import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.ResponseOp;
@@ -16,8 +17,6 @@ import io.flaredb.etcd.proto.TxnResponse;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Objects;
-import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -48,41 +47,56 @@ public final class TxnRunner {
     private static final int VALUE_COPIES = 3;
 
     private final MvccReader reader;
-    private final MvccReader responseReader;
+    private final ResponseEntries entries;
     private final @Nullable MvccWriter writer;
-    private final LongConsumer responseBytes;
     private final LongConsumer changedBytes;
     private ChangePosition position;
+    private int operations;
     private boolean omitsResponse;
-    private boolean hasUncountedEntry;
 
-    /** Creates a runner for a replay, or for a plan without writes. */
-    public TxnRunner(MvccReader reader, long revision, LongConsumer responseBytes) {
-        this(reader, reader, null, revision, responseBytes, _ -> {});
+    private TxnRunner(
+            MvccReader reader,
+            ResponseEntries entries,
+            @Nullable MvccWriter writer,
+            long revision,
+            LongConsumer changedBytes) {
+        this.reader = reader;
+        this.entries = entries;
+        this.writer = writer;
+        this.changedBytes = changedBytes;
+        this.position = ChangePosition.after(revision);
+    }
+
+    /** Returns a runner for a replay, or for a plan without writes, on a snapshot. */
+    public static TxnRunner reading(MvccReader reader, KeyCounts.Counter counter, long revision) {
+        return new TxnRunner(
+                reader, ResponseEntries.ofRead(reader, counter), null, revision, _ -> {});
     }
 
     /**
-     * Creates a runner for one plan. Any limit may end it with an exception.
+     * Returns a runner that writes. Any limit may end it with an exception.
      *
-     * @param responseReader reads the data that affects neither the writes nor the other limits. It
-     *     may throw {@link ResponseOmittedException}, also on only some replicas.
      * @param revision the revision before the transaction
-     * @param responseBytes is charged for the response, even if that is omitted
-     * @param changedBytes is charged for the memory of deletions and of values that puts keep
+     * @param costBytes is charged for the reads that the writes need, and for the memory of
+     *     deletions and of values that puts keep
+     * @param responseReads is charged for the other reads. It may throw {@link
+     *     ResponseOmittedException}, also on only some replicas.
      */
-    public TxnRunner(
-            MvccReader reader,
-            MvccReader responseReader,
-            @Nullable MvccWriter writer,
-            long revision,
-            LongConsumer responseBytes,
-            LongConsumer changedBytes) {
-        this.reader = reader;
-        this.responseReader = responseReader;
-        this.writer = writer;
-        this.responseBytes = responseBytes;
-        this.changedBytes = changedBytes;
-        this.position = ChangePosition.after(revision);
+    public static TxnRunner writing(
+            MvccWriter writer, long revision, LongConsumer costBytes, LongConsumer responseReads) {
+        return new TxnRunner(
+                writer.reader().metered(costBytes),
+                ResponseEntries.ofWrite(writer.reader().metered(responseReads)),
+                writer,
+                revision,
+                costBytes);
+    }
+
+    /** Returns the memory that a put takes until it is committed, beyond the request itself. */
+    public static long costOfKeeping(PutRequest put, @Nullable KeyVersion previous) {
+        return previous != null && put.getIgnoreValue()
+                ? (long) VALUE_COPIES * previous.change().getValueSize()
+                : 0;
     }
 
     /** Returns the memory that the deletion of a key takes until it is committed. */
@@ -106,7 +120,9 @@ public final class TxnRunner {
         } else {
             response.setTxn(txn(plan));
         }
-        return omitsResponse ? null : response.setRevision(revision()).build();
+        return omitsResponse
+                ? null
+                : response.setRevision(revision()).addAllDeferred(entries.deferred()).build();
     }
 
     private TxnResponse.Builder txn(TxnPlan plan) {
@@ -118,7 +134,9 @@ public final class TxnRunner {
         for (RequestOp operation : plan.operations()) {
             ResponseOp.Builder result = ResponseOp.newBuilder();
             switch (operation.getRequestCase()) {
-                case REQUEST_RANGE -> range(operation.getRequestRange(), result);
+                case REQUEST_RANGE ->
+                        result.setResponseRange(
+                                read(operation.getRequestRange()).setHeader(header()));
                 case REQUEST_PUT -> result.setResponsePut(put(operation.getRequestPut()));
                 case REQUEST_DELETE_RANGE ->
                         result.setResponseDeleteRange(delete(operation.getRequestDeleteRange()));
@@ -126,96 +144,71 @@ public final class TxnRunner {
                 case REQUEST_NOT_SET -> {}
             }
             response.addResponses(result);
+            operations += operation.hasRequestTxn() ? 0 : 1;
         }
         return response;
     }
 
-    private void range(RangeRequest request, ResponseOp.Builder result) {
-        // A lock asks for its holder, behind any number of deleted keys. Such a response is small,
-        // so applying need not scan for its size.
-        boolean isSmall = request.getCountOnly() || (request.getLimit() == 1 && !hasUncountedEntry);
-        if (writer != null && isSmall) {
-            hasUncountedEntry |= !request.getCountOnly();
-            read(() ->
-                    result.setResponseRange(
-                            new RangeQuery(responseReader, request, _ -> {})
-                                    .run(position)
-                                    .setHeader(header())));
-        } else {
-            RangeQuery query = new RangeQuery(reader, request, responseBytes).select(position);
-            read(() -> result.setResponseRange(query.response(responseReader).setHeader(header())));
-        }
-    }
-
     private PutResponse.Builder put(PutRequest request) {
         PutResponse.Builder response = PutResponse.newBuilder();
-        KeyVersion previous =
-                request.getPrevKv() || request.getIgnoreValue() || request.getIgnoreLease()
-                        ? reader.get(request.getKey(), position)
-                        : null;
-        if (previous != null && request.getPrevKv()) {
-            addToResponse(previous, response::setPrevKv);
-        }
-        if (previous != null && request.getIgnoreValue()) {
-            changedBytes.accept((long) VALUE_COPIES * previous.change().getValueSize());
+        if (request.getPrevKv()) {
+            previous(request.getKey(), ByteString.EMPTY).forEach(response::setPrevKv);
         }
         if (writer != null) {
-            writer.put(
-                    position,
-                    request.getKey(),
-                    previous != null && request.getIgnoreValue()
-                            ? reader.value(previous)
-                            : request.getValue(),
-                    previous != null && request.getIgnoreLease()
-                            ? previous.change().getLease()
-                            : request.getLease());
+            KeyVersion previous =
+                    request.getIgnoreValue() || request.getIgnoreLease()
+                            ? reader.get(request.getKey(), position)
+                            : null;
+            changedBytes.accept(costOfKeeping(request, previous));
+            writer.put(position, request, previous);
         }
         position = position.next();
         return response.setHeader(header());
     }
 
     private DeleteRangeResponse.Builder delete(DeleteRangeRequest request) {
+        ChangePosition start = position;
         var response = DeleteRangeResponse.newBuilder();
-        List<KeyVersion> deleted = new ArrayList<>(); // a scan must not write
-        ChangePosition next = position;
-        reader.scan(
-                request.getKey(),
-                request.getRangeEnd(),
-                position,
-                each -> {
-                    changedBytes.accept(costOfDeleting(each.key()));
-                    if (writer != null) {
-                        deleted.add(each);
-                    }
-                    if (request.getPrevKv()) {
-                        addToResponse(each, response::addPrevKvs);
-                    }
-                    response.setDeleted(response.getDeleted() + 1);
-                    position = position.next();
-                    return true;
-                });
-        for (KeyVersion each : deleted) {
-            Objects.requireNonNull(writer).delete(next, each);
-            next = next.next();
+        if (request.getPrevKv()) {
+            response.addAllPrevKvs(previous(request.getKey(), request.getRangeEnd()));
         }
-        return response.setHeader(header());
+        if (writer == null) {
+            long count = entries.count(request.getKey(), request.getRangeEnd(), start);
+            position =
+                    new ChangePosition(start.revision(), Math.toIntExact(start.ordinal() + count));
+        } else {
+            List<KeyVersion> deleted = new ArrayList<>(); // a scan must not write
+            reader.scan(
+                    request.getKey(),
+                    request.getRangeEnd(),
+                    start,
+                    each -> {
+                        changedBytes.accept(costOfDeleting(each.key()));
+                        return deleted.add(each);
+                    });
+            for (KeyVersion each : deleted) {
+                writer.delete(position, each);
+                position = position.next();
+            }
+        }
+        return response.setDeleted(position.ordinal() - start.ordinal()).setHeader(header());
     }
 
-    private void addToResponse(KeyVersion version, Consumer<KeyValue> response) {
-        responseBytes.accept(version.sizeBytes(true));
-        read(() -> response.accept(responseReader.keyValue(version)));
+    private List<KeyValue> previous(ByteString key, ByteString rangeEnd) {
+        return read(RangeRequest.newBuilder().setKey(key).setRangeEnd(rangeEnd).build())
+                .getKvsList();
     }
 
     /** Runs a read that only the response needs. */
-    private void read(Runnable read) {
+    private RangeResponse.Builder read(RangeRequest request) {
         if (!omitsResponse) {
             try {
-                responseReader.checkLimit();
-                read.run();
+                return entries.read(request, position, operations);
             } catch (ResponseOmittedException _) {
                 omitsResponse = true;
             }
         }
+        return RangeResponse.newBuilder();
     }
 
     private ResponseHeader header() {

@@ -7,6 +7,7 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.Outage;
@@ -26,8 +27,8 @@ import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Gives the expiry scheduler the deadlines of leases and of sweeps. It identifies them by the
- * storage keys of their records. Thread-safe.
+ * Gives the expiry scheduler the deadlines of leases, sweeps and pending writes. It identifies them
+ * by the storage keys of their records. Thread-safe.
  */
 record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
     @Override
@@ -75,7 +76,11 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
         if (layout.isLease(key)) {
             return LeaseRecord.decode(Bytes.wrap(stored)).deadline().regionTimeMillis();
         }
-        long sweepMillis = MvccReader.parseState(stored).getSweepDeadlineMs();
+        KeySpaceState state = MvccReader.parseState(stored);
+        if (MvccReader.hasPendingWrite(state)) {
+            return state.getWriteDeadlineMs();
+        }
+        long sweepMillis = state.getSweepDeadlineMs();
         return sweepMillis == 0 ? NEVER : sweepMillis;
     }
 
@@ -115,7 +120,9 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
             if (layout.isLease(key)) {
                 due.addLeaseIds(layout.idOfLease(key));
             } else {
-                due.setSweep(true);
+                due.setSweep(true)
+                        .setHeldRevision(
+                                HistoryHolds.of(storage).oldestRevision(layout.namespace()));
             }
         }
         List<RaftCommand.ClientCommand> parts = new ArrayList<>();

@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.Payloads;
@@ -51,6 +52,7 @@ public final class EtcdStoreExtension implements StoreExtension {
             EtcdError.PERMISSION_DENIED.exception().toResponse().toByteString();
 
     private final SnapshotViews snapshots = new SnapshotViews();
+    private final KeyCounts counts = new KeyCounts();
 
     @Override
     public String type() {
@@ -65,28 +67,25 @@ public final class EtcdStoreExtension implements StoreExtension {
     @Override
     public ExtensionOperation prepare(StorageEngine engine, ExtensionCall call) {
         KeySpaceRequest request = decode(call.payload());
-        KeySpaceReads reads =
-                new KeySpaceReads(
-                        engine,
-                        call,
-                        LargeRequestMemory.OF_PROCESS,
-                        request.getReplayRevision() != 0);
+        KeySpaceReads reads = new KeySpaceReads(engine, call, LargeRequestMemory.OF_PROCESS);
+        EntryReads entries = new EntryReads(reads, counts, engine.extensions());
         return switch (request.getRequestCase()) {
             case RANGE -> {
                 EtcdValidator.check(request.getRange());
-                yield reads.range(permissionsOf(request, call), request);
+                yield entries.range(permissionsOf(request, call), request.getRange());
             }
+            case ENTRY_PAGE -> entries.page(permissionsOf(request, call), request.getEntryPage());
             case PUT -> {
                 EtcdValidator.check(request.getPut());
-                yield keyOperation(request, call, reads);
+                yield keyOperation(request, call, entries);
             }
             case DELETE_RANGE -> {
                 EtcdValidator.check(request.getDeleteRange());
-                yield keyOperation(request, call, reads);
+                yield keyOperation(request, call, entries);
             }
             case TXN -> {
                 EtcdValidator.check(request.getTxn());
-                yield keyOperation(request, call, reads);
+                yield keyOperation(request, call, entries);
             }
             case COMPACT -> update(WRITE_ALL, request, call, Kind.DELETE, true, call.payload());
             case LEASE_GRANT -> {
@@ -148,13 +147,13 @@ public final class EtcdStoreExtension implements StoreExtension {
     }
 
     private static ExtensionOperation keyOperation(
-            KeySpaceRequest request, ExtensionCall call, KeySpaceReads reads) {
+            KeySpaceRequest request, ExtensionCall call, EntryReads entries) {
         Permissions permissions = permissionsOf(request, call);
         if (RequestTraits.isRead(request)) {
-            return reads.transaction(permissions, request);
+            return entries.transaction(permissions, request);
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
-        return update(permissions, request, call, kind, false, call.payload());
+        return update(permissions, request, call, kind, request.getIsExpensive(), call.payload());
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {

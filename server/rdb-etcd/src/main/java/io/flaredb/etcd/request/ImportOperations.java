@@ -1,5 +1,6 @@
 package io.flaredb.etcd.request;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -12,6 +13,7 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RenewedLeases;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.lease.LeaseRecord;
@@ -19,6 +21,7 @@ import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** Builds the operations of an import, which only administrators may send. */
@@ -99,9 +102,14 @@ final class ImportOperations {
                         .setKey(request.getStartKey())
                         .setRangeEnd(KeySpaceLayout.ZERO_BYTE)
                         .build();
-        RangeQuery page = new RangeQuery(reader, range, _ -> {}).inPages(PAGE_BYTES, true);
+        List<KeyValue> page =
+                new RangeQuery(reader, range, ChangePosition.startOf(Long.MAX_VALUE), PAGE_BYTES)
+                        .page(ByteString.EMPTY, Long.MAX_VALUE);
         return KeySpaceResponse.newBuilder()
-                .setRange(page.run(ChangePosition.startOf(Long.MAX_VALUE)))
-                .setResumeKey(page.resumeKey());
+                .setRange(RangeResponse.newBuilder().addAllKvs(page))
+                .setResumeKey(
+                        page.isEmpty()
+                                ? ByteString.EMPTY
+                                : page.getLast().getKey().concat(KeySpaceLayout.ZERO_BYTE));
     }
 }

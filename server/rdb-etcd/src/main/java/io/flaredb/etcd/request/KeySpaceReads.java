@@ -4,24 +4,18 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.ByteLimit;
-import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
-import io.flaredb.etcd.mvcc.RangeQuery;
-import io.flaredb.etcd.mvcc.TxnPlan;
-import io.flaredb.etcd.mvcc.TxnRunner;
-import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.LeaseLeasesResponse;
 import io.flaredb.etcd.proto.LeaseStatus;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
-import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
@@ -36,24 +30,18 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
 
 /** Builds the read operations for one request to a key space. */
 final class KeySpaceReads {
-    /** The size at which a range in key order ends its page. */
-    private static final int PAGE_BYTES = 2 << 20;
 
-    /** A page and its last entry. The read pool is sized for responses of about this size. */
-    private static final int ORDINARY_BYTES = PAGE_BYTES + (2 << 20);
+    /** The read pool is sized for responses of about this size. */
+    private static final int ORDINARY_BYTES = 4 << 20;
 
     private static final int LISTED_LEASE_BYTES = 28;
 
     private static final int LISTED_KEY_BYTES = 48;
-
-    /** A replay also holds two candidates for the one entry that applying does not count. */
-    private static final int MAX_REPLAY_BYTES = Payloads.MAX_RESPONSE_BYTES + (4 << 20);
 
     /** A response exists as objects and encoded. */
     private static final int RESPONSE_COPIES = 2;
@@ -78,12 +66,10 @@ final class KeySpaceReads {
     private final ExtensionCall call;
     private final KeySpaceLayout layout;
     private final LargeRequestMemory memory;
-    private final long maxResponseBytes;
 
-    KeySpaceReads(
-            StorageEngine engine, ExtensionCall call, LargeRequestMemory memory, boolean isReplay) {
+    KeySpaceReads(StorageEngine engine, ExtensionCall call, LargeRequestMemory memory) {
         this.memory = memory;
-        this.maxResponseBytes = isReplay ? MAX_REPLAY_BYTES : Payloads.MAX_RESPONSE_BYTES;
+
         this.engine = engine;
         this.call = call;
         this.layout = new KeySpaceLayout(call.namespace());
@@ -95,51 +81,17 @@ final class KeySpaceReads {
                 (_, state, _, _) -> KeySpaceResponse.newBuilder().setState(state));
     }
 
-    ExtensionOperation range(Permissions permissions, KeySpaceRequest request) {
-        RangeRequest range = request.getRange();
-        Query query =
-                (reader, state, _, responseBytes) -> {
-                    if (range.getRevision() > 0) {
-                        // Later pages belong to a read that began before any compaction.
-                        long oldest =
-                                request.getNextPage()
-                                        ? state.getSweepRevision()
-                                        : state.getCompactRevision();
-                        TxnPlan.checkRevision(range.getRevision(), oldest, state.getRevision());
-                    }
-                    RangeQuery page =
-                            new RangeQuery(reader, range, responseBytes)
-                                    .inPages(PAGE_BYTES, request.getOmitCount());
-                    return KeySpaceResponse.newBuilder()
-                            .setRange(page.run(ChangePosition.after(state.getRevision())))
-                            .setResumeKey(page.resumeKey());
-                };
-        return range.getRangeEnd().isEmpty()
-                ? pointRead(permissions, query)
-                : snapshotRead(permissions, query);
-    }
-
-    /** Reads a transaction without writes, or replays the response of an applied write. */
-    ExtensionOperation transaction(Permissions permissions, KeySpaceRequest request) {
-        return snapshotRead(
-                permissions,
-                (reader, state, _, responseBytes) -> {
-                    boolean isReplay = request.getReplayRevision() != 0;
-                    long revision = isReplay ? request.getReplayRevision() : state.getRevision();
-                    long oldest = isReplay ? state.getSweepRevision() : state.getCompactRevision();
-                    TxnPlan.checkRevision(revision, oldest, state.getRevision());
-                    TxnPlan plan = TxnPlan.of(request, reader, revision);
-                    plan.checkRevisions(isReplay && oldest == 0 ? -1 : oldest, revision);
-                    return Objects.requireNonNull(
-                            new TxnRunner(reader, revision, responseBytes).run(request, plan))
-                            .toBuilder();
-                });
+    /** The node that has received the request retries it until the write has ended. */
+    static void checkNoPendingWrite(KeySpaceState state) {
+        if (MvccReader.hasPendingWrite(state)) {
+            throw RegionErrors.serverIsBusy();
+        }
     }
 
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
         return snapshotRead(
                 Permissions.NONE,
-                (reader, _, region, responseBytes) -> {
+                (reader, state, region, responseBytes) -> {
                     var response =
                             LeaseTimeToLiveResponse.newBuilder().setID(request.getID()).setTTL(-1);
                     LeaseRecord lease = reader.liveLease(request.getID());
@@ -155,6 +107,7 @@ final class KeySpaceReads {
                                 .setGrantedTTL(TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
                     }
                     if (lease != null && request.getKeys()) {
+                        checkNoPendingWrite(state); // attachments have no revisions
                         addKeys(reader, lease, response, responseBytes);
                     }
                     return KeySpaceResponse.newBuilder().setLeaseTimeToLive(response);
@@ -225,7 +178,7 @@ final class KeySpaceReads {
      * Avoids the snapshot, and uses the row cache. A query reads at the revision of the state,
      * which it reads first, so later writes do not affect it. A sweep does, and needs the snapshot.
      */
-    private ExtensionOperation pointRead(Permissions permissions, Query query) {
+    ExtensionOperation pointRead(Permissions permissions, Query query) {
         ExtensionStorage storage = engine.extensions();
         return new ExtensionOperation.Query(
                 permissions,
@@ -261,7 +214,11 @@ final class KeySpaceReads {
         KeySpaceState state = stateOf(storage, region);
         try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
-            ByteLimit size = ByteLimit.ofResponse(maxResponseBytes);
+            ByteLimit size =
+                    ByteLimit.rejecting(
+                            Payloads.MAX_RESPONSE_BYTES,
+                            "the response would have",
+                            "use Range to list the keys");
             KeySpaceResponse.Builder response =
                     query.run(
                             new MvccReader(storage, layout).metered(progress::advance),

@@ -1,9 +1,11 @@
 package io.flaredb.etcd.service;
 
+import com.google.protobuf.Message;
 import com.google.protobuf.MessageLite;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.EventLoops;
+import io.flaredb.rpc.memory.ResponseWriter;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.rpc.UnaryResponder;
@@ -12,6 +14,8 @@ import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
 
 /** Binds asynchronous methods to gRPC, with the store's limit on unsent responses. Thread-safe. */
 public record CallBinder(EventLoops loops, ResponseMemoryBudget budget) {
@@ -26,14 +30,35 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget) {
     }
 
     public <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(UnaryMethod<Q, R> method) {
+        return bind(method, _ -> (response, call) -> call.respond(response));
+    }
+
+    /** Binds a method whose response may be larger than the heap. */
+    <Q extends MessageLite, R extends Message> ServerCallHandler<Q, R> paged(
+            UnaryMethod<Q, KvResponse<R>> method) {
+        return bind(
+                method,
+                request -> {
+                    ResponseWriter writer = ResponseWriter.current();
+                    int requestBytes = request.getSerializedSize();
+                    return (response, call) -> response.sendTo(call, writer, requestBytes);
+                });
+    }
+
+    /**
+     * @param senders is called in the context of each call
+     */
+    private <Q extends MessageLite, T, R> ServerCallHandler<Q, R> bind(
+            UnaryMethod<Q, T> method, Function<Q, BiConsumer<T, UnaryResponder<R>>> senders) {
         return ServerCalls.asyncUnaryCall((request, observer) -> {
             var call =
                     new UnaryResponder<>(
                             (ServerCallStreamObserver<R>) observer, loops.current(), budget, "");
+            BiConsumer<T, UnaryResponder<R>> sender = senders.apply(request);
             Futures.started(() -> method.call(checkSize(request), call))
                     .whenComplete((response, error) -> {
                         if (error == null) {
-                            call.respond(response);
+                            sender.accept(response, call);
                         } else {
                             observer.onError(Futures.unwrap(error));
                         }

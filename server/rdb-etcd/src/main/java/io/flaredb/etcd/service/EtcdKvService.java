@@ -1,6 +1,7 @@
 package io.flaredb.etcd.service;
 
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
+import com.google.protobuf.Message;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.CompactionResponse;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
@@ -15,12 +16,15 @@ import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.etcd.request.RequestTraits;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 
 /** Serves etcd's {@code KV} service. Thread-safe. */
 public final class EtcdKvService implements BindableService {
@@ -29,47 +33,83 @@ public final class EtcdKvService implements BindableService {
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
-    private final RangeAssembler ranges;
 
     public EtcdKvService(KeySpaceClient keySpace, CallBinder binder) {
         this.keySpace = keySpace;
         this.binder = binder;
-        this.ranges = new RangeAssembler(keySpace, LargeRequestMemory.OF_PROCESS);
     }
 
     @Override
     public ServerServiceDefinition bindService() {
         return ServerServiceDefinition.builder(KVGrpc.getServiceDescriptor())
-                .addMethod(KVGrpc.getRangeMethod(), binder.unary(this::range))
-                .addMethod(KVGrpc.getPutMethod(), binder.unary(this::put))
-                .addMethod(KVGrpc.getDeleteRangeMethod(), binder.unary(this::deleteRange))
-                .addMethod(KVGrpc.getTxnMethod(), binder.unary(this::txn))
+                .addMethod(KVGrpc.getRangeMethod(), binder.paged(this::range))
+                .addMethod(KVGrpc.getPutMethod(), binder.paged(this::put))
+                .addMethod(KVGrpc.getDeleteRangeMethod(), binder.paged(this::deleteRange))
+                .addMethod(KVGrpc.getTxnMethod(), binder.paged(this::txn))
                 .addMethod(KVGrpc.getCompactMethod(), binder.unary(this::compact))
                 .build();
     }
 
-    public CompletableFuture<RangeResponse> range(RangeRequest request, RequestContext context) {
-        return ranges.read(request, context);
+    public CompletableFuture<KvResponse<RangeResponse>> range(
+            RangeRequest request, RequestContext context) {
+        return execute(
+                KeySpaceRequest.newBuilder().setRange(request).build(),
+                context,
+                response -> response.getRange().toBuilder().setHeader(header(response)).build());
     }
 
-    public CompletableFuture<PutResponse> put(PutRequest request, RequestContext context) {
-        return keySpace.execute(KeySpaceRequest.newBuilder().setPut(request).build(), context)
-                .thenApply(response ->
-                        response.getPut().toBuilder().setHeader(header(response)).build());
+    public CompletableFuture<KvResponse<PutResponse>> put(
+            PutRequest request, RequestContext context) {
+        return execute(
+                KeySpaceRequest.newBuilder().setPut(request).build(),
+                context,
+                response -> response.getPut().toBuilder().setHeader(header(response)).build());
     }
 
-    public CompletableFuture<DeleteRangeResponse> deleteRange(
+    public CompletableFuture<KvResponse<DeleteRangeResponse>> deleteRange(
             DeleteRangeRequest request, RequestContext context) {
-        return keySpace.execute(
-                        KeySpaceRequest.newBuilder().setDeleteRange(request).build(), context)
-                .thenApply(response ->
+        return execute(
+                KeySpaceRequest.newBuilder().setDeleteRange(request).build(),
+                context,
+                response ->
                         response.getDeleteRange().toBuilder().setHeader(header(response)).build());
     }
 
-    public CompletableFuture<TxnResponse> txn(TxnRequest request, RequestContext context) {
-        return keySpace.execute(KeySpaceRequest.newBuilder().setTxn(request).build(), context)
+    public CompletableFuture<KvResponse<TxnResponse>> txn(
+            TxnRequest request, RequestContext context) {
+        return execute(
+                KeySpaceRequest.newBuilder().setTxn(request).build(),
+                context,
+                response -> response.getTxn().toBuilder().setHeader(header(response)).build());
+    }
+
+    private <R extends Message> CompletableFuture<KvResponse<R>> execute(
+            KeySpaceRequest request,
+            RequestContext context,
+            Function<KeySpaceResponse, R> message) {
+        boolean isWrite = RequestTraits.methodOf(request) == KvMethod.EXTENSION_WRITE;
+        return (isWrite ? keySpace.execute(request, context) : read(request, context))
                 .thenApply(response ->
-                        response.getTxn().toBuilder().setHeader(header(response)).build());
+                        new KvResponse<>(
+                                message.apply(response),
+                                response,
+                                isWrite,
+                                keySpace,
+                                PageMemory.OF_PROCESS,
+                                context));
+    }
+
+    /**
+     * The default timeout reports an outage. If the key space serves, a read without a deadline
+     * waits longer.
+     */
+    private CompletableFuture<KeySpaceResponse> read(
+            KeySpaceRequest request, RequestContext context) {
+        return keySpace.execute(request, context)
+                .exceptionallyCompose(error ->
+                        context.remainingTime() == null && EtcdError.TIMED_OUT.isCauseOf(error)
+                                ? keySpace.execute(request, PatientCall.of(context))
+                                : CompletableFuture.failedFuture(error));
     }
 
     private CompletableFuture<CompactionResponse> compact(

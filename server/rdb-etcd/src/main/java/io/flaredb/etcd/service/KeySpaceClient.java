@@ -99,7 +99,9 @@ public final class KeySpaceClient {
         return send(request, context)
                 .thenCompose(response -> {
                     if (response.getIsExpensive()) {
-                        return execute(request.toBuilder().setIsExpensive(true).build(), context);
+                        return execute(
+                                request.toBuilder().setIsExpensive(true).build(),
+                                PatientCall.of(context));
                     }
                     boolean isUsable =
                             response.getResponseCase()
@@ -139,7 +141,7 @@ public final class KeySpaceClient {
     /** The write has been applied, so a failure must not claim that it had no effect. */
     private CompletableFuture<KeySpaceResponse> replay(
             KeySpaceRequest write, long revision, RequestContext context) {
-        return send(write.toBuilder().setReplayRevision(revision).build(), context)
+        return send(write.toBuilder().setReplayRevision(revision).build(), PatientCall.of(context))
                 .exceptionally(_ -> {
                     throw EtcdError.TIMED_OUT.exception();
                 });

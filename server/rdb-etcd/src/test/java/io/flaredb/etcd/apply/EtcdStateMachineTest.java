@@ -14,6 +14,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -74,7 +75,6 @@ class EtcdStateMachineTest {
                     300_000,
                     3_000,
                     0,
-                    3_000,
                     2_500,
                     2,
                     1_000,
@@ -191,7 +191,10 @@ class EtcdStateMachineTest {
 
         TxnResponse replayed =
                 Objects.requireNonNull(
-                                new TxnRunner(reader(), revision, _ -> {})
+                                TxnRunner.reading(
+                                                reader(),
+                                                new KeyCounts().on(reader(), state()),
+                                                revision)
                                         .run(
                                                 txn.build(),
                                                 TxnPlan.of(txn.build(), reader(), revision)))
@@ -207,12 +210,91 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void rejectsADeletionOfTooManyKeysWithoutAnyChange() {
+    void largeWriteTakesSeveralEntriesAndOneRevision() {
         putKeys(0, "a", "b", "c", "d");
+        var txn = TxnRequest.newBuilder();
+        txn.addSuccessBuilder().setRequestPut(put("z", "new"));
+        txn.addSuccessBuilder().setRequestDeleteRange(delete("b", "d"));
+        txn.addSuccessBuilder().setRequestDeleteRange(delete("a", "e"));
 
-        assertThat(apply(request().setDeleteRange(delete("a", "z"))).getError().getMessage())
-                .contains("use smaller ranges");
-        assertThat(read(state().getRevision())).hasSize(4);
+        applyEntry(request().setTxn(txn).setIsExpensive(true));
+        apply(sweep());
+
+        assertThat(state().getRevision()).isEqualTo(5);
+        assertThat(read(5)).containsExactly("a=", "b=", "c=", "d=");
+        finishWrite();
+        assertThat(read(state().getRevision())).containsExactly("z=new");
+        List<String> changes = new ArrayList<>();
+        reader().scanChanges(
+                        ChangePosition.after(5),
+                        ChangePosition.after(6),
+                        each -> changes.add(each.getKey().toStringUtf8() + each.getOrdinal()));
+        assertThat(changes).containsExactly("z0", "b1", "c2", "a3", "d4");
+    }
+
+    @Test
+    void pendingWriteDelaysOtherChangesOfKeysButNoRenewal() {
+        apply(grant(7));
+        putKeys(7, "a", "b", "c", "d", "z");
+        applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
+
+        assertThatThrownBy(() -> putKeys(0, "x")).isInstanceOf(BlockedException.class);
+        assertThat(apply(renew(7)).getRenewedLeases().getTtlsList()).containsExactly(10L);
+        timeMillis += 11_000;
+        while (reader().lease(7) != null) {
+            apply(expire(7));
+        }
+        assertThat(read(7)).containsExactly("z=");
+        assertThat(read(8)).isEmpty();
+        assertThatThrownBy(() -> applyEntry(request().setPut(put("x", "")).setIsExpensive(true)))
+                .isInstanceOf(BlockedException.class);
+        putKeys(0, "x");
+    }
+
+    @Test
+    void restoreDuringAPendingWriteNeverShowsAPartOfIt() {
+        putKeys(0, "a", "b", "c", "d");
+        applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
+
+        assertThat(read(revisionAfterRestoreAt("2027-01-01T00:00:00Z"))).hasSize(4);
+        finishWrite();
+        assertThat(state().getRevision()).isGreaterThan(1L << 31);
+        assertThat(read(state().getRevision())).isEmpty();
+    }
+
+    @Test
+    void readPostponesASweepForALimitedTime() {
+        putKeys(0, "a", "a", "a");
+        apply(compact(4));
+
+        while (state().getSweepRevision() == 0) {
+            timeMillis = state().getSweepDeadlineMs();
+            apply(request().setDueWork(DueWork.newBuilder().setSweep(true).setHeldRevision(3)));
+        }
+
+        assertThat(timeMillis).isBetween(600_000L, 610_000L);
+    }
+
+    @Test
+    void cachedCountFollowsTheChangesWithoutScanningItsRange() {
+        limits = ApplyLimits.DEFAULT;
+        putKeys(0, IntStream.range(100, 300).mapToObj(i -> "k" + i).toArray(String[]::new));
+        KeyCounts counts = new KeyCounts();
+        KeyRange keys = KeyRange.startingWith(Bytes.utf8("k"));
+        assertThat(counts.on(reader(), state()).count(keys, ChangePosition.after(201)))
+                .isEqualTo(200);
+        putKeys(0, "k100", "k999", "other");
+        apply(request().setDeleteRange(delete("k100", "k105")));
+
+        var limited = counts.on(reader().metered(ByteLimit.rejecting(10_000, "read", "")), state());
+        assertThat(limited.count(keys, ChangePosition.after(205))).isEqualTo(196);
+        assertThat(limited.count(keys, ChangePosition.after(200))).isEqualTo(199);
+
+        putKeys(0, "other");
+        apply(compact(206));
+        apply(sweep());
+        assertThat(counts.on(reader(), state()).count(keys, ChangePosition.after(206)))
+                .isEqualTo(196);
     }
 
     @Test
@@ -231,14 +313,10 @@ class EtcdStateMachineTest {
         putKeys(0, "a", "b", "c", "d");
         var all = request().setDeleteRange(delete("a", "z"));
 
-        var responses =
-                applyEntry(
-                        all,
-                        all.clone().setIsExpensive(true),
-                        request().setDeleteRange(delete("a", "")));
+        var responses = applyEntry(all, request().setDeleteRange(delete("a", "")));
 
         assertThat(responses.get(0).getIsExpensive()).isTrue();
-        assertThat(responses.get(1).hasError()).isTrue();
+
         assertThat(read(state().getRevision())).containsExactly("b=", "c=", "d=");
     }
 
@@ -262,23 +340,12 @@ class EtcdStateMachineTest {
         apply(request().setPut(put("a", "v".repeat(1_000))));
 
         assertThat(
-                        apply(request().setPut(put("a", "").setIgnoreValue(true)))
-                                .getError()
-                                .getMessage())
-                .contains("kept values");
-    }
-
-    @Test
-    void rejectsATransactionWhoseResponseIsTooLargeAfterItsOwnPut() {
-        var txn =
-                TxnRequest.newBuilder()
-                        .addSuccess(
-                                RequestOp.newBuilder().setRequestPut(put("a", "v".repeat(3_000))))
-                        .addSuccess(RequestOp.newBuilder().setRequestRange(range("a", "")));
-
-        assertThat(apply(request().setTxn(txn)).getError().getMessage())
-                .contains("more than 3000 bytes");
-        assertThat(reader().head(ByteString.copyFromUtf8("a"))).isNull();
+                        applyEntry(request().setPut(put("a", "").setIgnoreValue(true)))
+                                .getFirst()
+                                .getIsExpensive())
+                .isTrue();
+        apply(request().setPut(put("a", "").setIgnoreValue(true)));
+        assertThat(read(3)).isEqualTo(read(2));
     }
 
     @Test
@@ -314,18 +381,24 @@ class EtcdStateMachineTest {
         MvccReader limited = reader().metered(ByteLimit.rejecting(10_000, "read", ""));
 
         assertThat(
-                        new RangeQuery(limited, range("a", "").setKeysOnly(true).build(), _ -> {})
-                                .run(ChangePosition.after(2))
-                                .getKvsCount())
-                .isOne();
+                        new RangeQuery(
+                                        limited,
+                                        range("a", "").setKeysOnly(true).build(),
+                                        ChangePosition.after(2),
+                                        1)
+                                .page(ByteString.EMPTY, 1))
+                .hasSize(1);
     }
 
     @Test
     void longKeysCountSeveralTimesAgainstTheLimit() {
         putKeys(0, "a".repeat(400));
 
-        assertThat(apply(request().setDeleteRange(delete("a", "b"))).getError().getMessage())
-                .contains("use smaller ranges");
+        assertThat(
+                        applyEntry(request().setDeleteRange(delete("a", "b")))
+                                .getFirst()
+                                .getIsExpensive())
+                .isTrue();
     }
 
     @Test
@@ -341,7 +414,7 @@ class EtcdStateMachineTest {
                         .addCompare(all)
                         .addSuccess(RequestOp.newBuilder().setRequestPut(put("z", "")));
 
-        assertThat(apply(request().setTxn(txn)).getTxn().getSucceeded()).isTrue();
+        assertThat(apply(request().setTxn(txn)).getReplayRevision()).isEqualTo(2);
         assertThat(apply(request().setTxn(txn.addCompare(all))).getError().getMessage())
                 .contains("would read more than 300000 bytes");
     }
@@ -528,7 +601,8 @@ class EtcdStateMachineTest {
         return request().setCompact(CompactionRequest.newBuilder().setRevision(revision));
     }
 
-    private static KeySpaceRequest.Builder sweep() {
+    private KeySpaceRequest.Builder sweep() {
+        timeMillis = Math.max(timeMillis, state().getSweepDeadlineMs());
         return request().setDueWork(DueWork.newBuilder().setSweep(true));
     }
 
@@ -553,9 +627,22 @@ class EtcdStateMachineTest {
     @CanIgnoreReturnValue
     private KeySpaceResponse apply(KeySpaceRequest.Builder request) {
         KeySpaceResponse first = applyEntry(request).getFirst();
-        return first.getIsExpensive() ? apply(request.clone().setIsExpensive(true)) : first;
+        if (!first.getIsExpensive()) {
+            return first;
+        }
+        KeySpaceResponse second = apply(request.clone().setIsExpensive(true));
+        finishWrite();
+        return second;
     }
 
+    private void finishWrite() {
+        while (MvccReader.hasPendingWrite(state())) {
+            apply(sweep());
+        }
+        timeMillis += 500;
+    }
+
+    @CanIgnoreReturnValue
     private List<KeySpaceResponse> applyEntry(KeySpaceRequest.Builder... requests) {
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
             batch.advanceTo(++index);
@@ -591,7 +678,12 @@ class EtcdStateMachineTest {
     }
 
     private List<String> read(long revision) {
-        var all = new RangeQuery(reader(), range("\0", "\0").build(), _ -> {});
-        return entries(all.run(ChangePosition.after(revision)).getKvsList());
+        var all =
+                new RangeQuery(
+                        reader(),
+                        range("\0", "\0").build(),
+                        ChangePosition.after(revision),
+                        Long.MAX_VALUE);
+        return entries(all.page(ByteString.EMPTY, Long.MAX_VALUE));
     }
 }

@@ -15,10 +15,10 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
+import io.flaredb.etcd.EtcdRequests;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.EtcdServerOptions;
 import io.flaredb.etcd.TestKeySpace;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.AuthGrpc;
@@ -29,6 +29,7 @@ import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Compare;
 import io.flaredb.etcd.proto.HashKVRequest;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseLeasesRequest;
@@ -56,7 +57,6 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.admission.ReadLimits;
-import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.Channel;
@@ -81,7 +81,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
@@ -326,7 +325,7 @@ class EtcdAccessTest {
         }
         var count =
                 RequestOp.newBuilder()
-                        .setRequestRange(range("slow/", "slow0").setCountOnly(true))
+                        .setRequestRange(range("slow/", "slow0").setMaxModRevision(1))
                         .build();
         var slow = TxnRequest.newBuilder().addAllSuccess(Collections.nCopies(128, count)).build();
         var stub = KVGrpc.newFutureStub(root).withDeadlineAfter(1, TimeUnit.MINUTES);
@@ -346,58 +345,32 @@ class EtcdAccessTest {
     }
 
     @Test
-    void largeRangesWaitForMemoryAndReleaseIt() {
-        var root = KVGrpc.newBlockingStub(connect(false, ca.client("root").channelCredentials()));
+    void largeRangeIsForwardedInPagesWithTheCallersPermissions() {
+        var bob =
+                KVGrpc.newBlockingStub(connect(true, ca.client("bob").channelCredentials()))
+                        .withMaxInboundMessageSize(Integer.MAX_VALUE);
         for (int i = 0; i < 5; i++) {
-            root.put(put("list/" + i, "v".repeat(1 << 20)).build());
+            bob.put(put("app/list/" + i, "v".repeat(1 << 20)).build());
         }
         var client =
                 new KeySpaceClient(
                         forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
-        var memory = new LargeRequestMemory(6 << 20);
-        var all = range("list/", "list0").build();
-        var context = KeySpaceClient.asNode(Duration.ofMinutes(1));
+        var forged = KeySpaceRequest.newBuilder();
+        forged.getEntryPageBuilder()
+                .getEntriesBuilder()
+                .setRange(range("a", "z"))
+                .setCount(1)
+                .setRevision(2);
 
-        var lists =
-                Stream.generate(() -> new RangeAssembler(client, memory).read(all, context))
-                        .limit(4)
-                        .toList();
-
-        assertThat(lists).allMatch(list -> list.join().getKvsCount() == 5);
-        assertThat(memory.usedBytes()).isZero();
-        // The last page counts too.
-        assertThatThrownBy(
-                        new RangeAssembler(client, new LargeRequestMemory(5_000_000))
-                                        .read(all, context)
-                                ::join)
-                .hasMessageContaining("more than 5000000 bytes");
-
-        // A client that stops reading loses its memory, and is served when it continues.
-        AtomicBoolean hasStalled = new AtomicBoolean();
-        AtomicBoolean hasResumed = new AtomicBoolean();
-        var stalling =
-                new RequestContext() {
-                    @Override
-                    public CallerIdentity caller() {
-                        return CallerIdentity.NODE;
-                    }
-
-                    @Override
-                    public Duration remainingTime() {
-                        return Duration.ofMinutes(1);
-                    }
-
-                    @Override
-                    public boolean hasResponseCapacity() {
-                        hasStalled.compareAndSet(false, memory.usedBytes() > 0);
-                        return !hasStalled.get() || hasResumed.get();
-                    }
-                };
-        var stalled = new RangeAssembler(client, memory).read(all, stalling);
-        await().atMost(Duration.ofSeconds(30))
-                .until(() -> hasStalled.get() && memory.usedBytes() == 0);
-        hasResumed.set(true);
-        assertThat(stalled.join().getKvsCount()).isEqualTo(5);
+        assertThat(
+                        bob.deleteRange(
+                                        EtcdRequests.delete("app/list/", "app/list0")
+                                                .setPrevKv(true)
+                                                .build())
+                                .getPrevKvsCount())
+                .isEqualTo(5);
+        assertThatThrownBy(client.execute(forged.build(), () -> CallerIdentity.user("bob"))::join)
+                .hasMessageContaining("permission denied");
     }
 
     @ParameterizedTest

@@ -49,7 +49,8 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     /** The timeout of a request without a deadline. It is the Java client's default. */
     private static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
 
-    private static final Duration MAX_TIMEOUT = Duration.ofMinutes(1);
+    /** The longest time for which a request is retried. */
+    public static final Duration MAX_TIMEOUT = Duration.ofMinutes(1);
 
     /** The most time that is reserved for delivering a failure before the caller's deadline. */
     private static final Duration MAX_RESPONSE_TIME = Duration.ofMillis(250);

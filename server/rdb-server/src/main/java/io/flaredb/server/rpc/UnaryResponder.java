@@ -105,14 +105,23 @@ public final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     @Override
     public void respond(R response) {
-        long sizeBytes = ((MessageLite) response).getSerializedSize();
-        budget.reserve(sizeBytes);
-        if (unsentBytes.compareAndSet(0, sizeBytes)) {
+        if (tryHold(((MessageLite) response).getSerializedSize())) {
             call.onNext(response);
             call.onCompleted();
-        } else {
+        }
+    }
+
+    /**
+     * Counts the memory of the response until the call ends. Returns false if it has ended. Call it
+     * once.
+     */
+    public boolean tryHold(long sizeBytes) {
+        budget.reserve(sizeBytes);
+        boolean isOpen = unsentBytes.compareAndSet(0, sizeBytes);
+        if (!isOpen) {
             budget.release(sizeBytes);
         }
+        return isOpen;
     }
 
     @Override

@@ -36,6 +36,12 @@ public final class LockWaitQueue {
     /** Below the default hedge delay of a client. */
     static final Duration MAX_WAIT = Duration.ofMillis(500);
 
+    /**
+     * An extension blocks commands without a lock, so only another log entry shows when they may
+     * run.
+     */
+    private static final Duration EXTENSION_RETRY_DELAY = Duration.ofMillis(100);
+
     private final ScheduledExecutorService thread;
     private final TieredMemoryBudget budget;
     private final Duration maxWait;
@@ -89,7 +95,7 @@ public final class LockWaitQueue {
             Footprint footprint,
             int retainedBytes,
             Supplier<CompletableFuture<R>> read) {
-        return enqueue(table, new Waiter<>(footprint, false, read), retainedBytes);
+        return enqueue(table, new Waiter<>(footprint, false, Duration.ZERO, read), retainedBytes);
     }
 
     /**
@@ -106,7 +112,13 @@ public final class LockWaitQueue {
             TransactionTable table, Command command, Supplier<CompletableFuture<R>> proposal) {
         return enqueue(
                 table,
-                new Waiter<>(Footprint.of(command), command instanceof Command.Prepare, proposal),
+                new Waiter<>(
+                        Footprint.of(command),
+                        command instanceof Command.Prepare,
+                        command instanceof Command.Extension
+                                ? EXTENSION_RETRY_DELAY
+                                : Duration.ZERO,
+                        proposal),
                 RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
     }
 
@@ -141,14 +153,21 @@ public final class LockWaitQueue {
     private static final class Waiter<R> {
         final Footprint footprint;
         final boolean isPrepare;
+        final Duration retryDelay;
         final Supplier<CompletableFuture<R>> operation;
         final CompletableFuture<R> result = new CompletableFuture<>();
         final long startNanos = System.nanoTime();
         boolean running; // confined to the thread
+        Duration nextAttempt = Duration.ZERO; // since the start; confined to the thread
 
-        Waiter(Footprint footprint, boolean isPrepare, Supplier<CompletableFuture<R>> operation) {
+        Waiter(
+                Footprint footprint,
+                boolean isPrepare,
+                Duration retryDelay,
+                Supplier<CompletableFuture<R>> operation) {
             this.footprint = footprint;
             this.isPrepare = isPrepare;
+            this.retryDelay = retryDelay;
             this.operation = operation;
         }
 
@@ -255,7 +274,10 @@ public final class LockWaitQueue {
             }
             if (thread.isShutdown() || waiter.waited().compareTo(maxWait) > 0) {
                 waiter.reject();
-            } else if (!isBehindAnother && !table.blocks(waiter.footprint)) {
+            } else if (!isBehindAnother
+                    && waiter.waited().compareTo(waiter.nextAttempt) >= 0
+                    && !table.blocks(waiter.footprint)) {
+                waiter.nextAttempt = waiter.waited().plus(waiter.retryDelay);
                 waiter.running = true;
                 Futures.started(waiter.operation)
                         .whenComplete((response, failure) -> {

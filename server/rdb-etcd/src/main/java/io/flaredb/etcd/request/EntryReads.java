@@ -1,0 +1,169 @@
+package io.flaredb.etcd.request;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedOutputStream;
+import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.KeyCounts;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.RangeQuery;
+import io.flaredb.etcd.mvcc.ResponseEntries;
+import io.flaredb.etcd.mvcc.TxnPlan;
+import io.flaredb.etcd.mvcc.TxnRunner;
+import io.flaredb.etcd.proto.DeferredEntries;
+import io.flaredb.etcd.proto.EntryPage;
+import io.flaredb.etcd.proto.EntryPageRequest;
+import io.flaredb.etcd.proto.HistoryHold;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.server.extension.ExtensionOperation;
+import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import io.flaredb.storage.engine.ExtensionStorage;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.List;
+import java.util.Objects;
+import java.util.OptionalLong;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** Builds the operations that return entries: ranges, transactions, replays, and their pages. */
+record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storage) {
+    ExtensionOperation range(Permissions permissions, RangeRequest range) {
+        KeySpaceReads.Query query =
+                (reader, state, _, _) -> {
+                    if (range.getRevision() > 0) {
+                        TxnPlan.checkRevision(
+                                range.getRevision(),
+                                state.getCompactRevision(),
+                                state.getRevision());
+                    }
+                    var entries = ResponseEntries.ofRead(reader, counts.on(reader, state));
+                    return KeySpaceResponse.newBuilder()
+                            .setRange(
+                                    entries.read(
+                                            range, ChangePosition.after(state.getRevision()), 0))
+                            .addAllDeferred(entries.deferred());
+                };
+        return range.getRangeEnd().isEmpty()
+                ? reads.pointRead(permissions, query)
+                : holdingRead(permissions, 0, query);
+    }
+
+    /** Reads a transaction without writes, or replays the response of an applied write. */
+    ExtensionOperation transaction(Permissions permissions, KeySpaceRequest request) {
+        return holdingRead(
+                permissions,
+                request.getReplayRevision(),
+                (reader, state, _, _) -> {
+                    boolean isReplay = request.getReplayRevision() != 0;
+                    if (request.getReplayRevision() == state.getRevision()) {
+                        KeySpaceReads.checkNoPendingWrite(state);
+                    }
+                    long revision = isReplay ? request.getReplayRevision() : state.getRevision();
+                    long oldest = isReplay ? state.getSweepRevision() : state.getCompactRevision();
+                    TxnPlan.checkRevision(revision, oldest, state.getRevision());
+                    TxnPlan plan = TxnPlan.of(request, reader, revision);
+                    plan.checkRevisions(isReplay && oldest == 0 ? -1 : oldest, revision);
+                    return Objects.requireNonNull(
+                            TxnRunner.reading(reader, counts.on(reader, state), revision)
+                                    .run(request, plan))
+                            .toBuilder();
+                });
+    }
+
+    /**
+     * Holds the history from the start, because only the end of a long scan shows whether pages
+     * follow.
+     */
+    private ExtensionOperation holdingRead(
+            Permissions permissions, long replayRevision, KeySpaceReads.Query query) {
+        return reads.snapshotRead(
+                permissions,
+                (reader, state, region, responseBytes) -> {
+                    HistoryHolds holds = HistoryHolds.of(storage);
+                    Namespace namespace = reader.layout().namespace();
+                    long id = ThreadLocalRandom.current().nextLong();
+                    holds.hold(
+                            id,
+                            namespace,
+                            replayRevision == 0
+                                    ? state.getCompactRevision()
+                                    : Math.min(replayRevision, state.getCompactRevision()));
+                    OptionalLong needed = OptionalLong.empty();
+                    try {
+                        KeySpaceResponse.Builder response =
+                                query.run(reader, state, region, responseBytes);
+                        needed =
+                                response.getDeferredList().stream()
+                                        .mapToLong(each -> each.getRevision() - 1)
+                                        .min();
+                        needed.ifPresent(revision ->
+                                response.getHoldBuilder().setId(id).setRevision(revision));
+                        return response;
+                    } finally {
+                        needed.ifPresentOrElse(
+                                revision -> holds.hold(id, namespace, revision),
+                                () -> holds.release(id));
+                    }
+                });
+    }
+
+    ExtensionOperation page(Permissions permissions, EntryPageRequest request) {
+        DeferredEntries list = request.getEntries();
+        ByteString afterKey = request.getAfterKey();
+        KeyRange keys =
+                KeySpaceLayout.rangeOf(list.getRange().getKey(), list.getRange().getRangeEnd());
+        if (!afterKey.isEmpty() && !keys.contains(Bytes.wrap(afterKey.toByteArray()))) {
+            throw new IllegalArgumentException("after_key is outside the range of the page");
+        }
+        return reads.snapshotRead(
+                permissions,
+                (reader, state, _, responseBytes) -> {
+                    HistoryHold hold = request.getHold();
+                    if (list.getCount() <= 0) {
+                        HistoryHolds.of(storage).release(hold.getId());
+                        return KeySpaceResponse.newBuilder();
+                    }
+                    var before = new ChangePosition(list.getRevision(), list.getOrdinal());
+                    // The page belongs to a read that began before any compaction.
+                    TxnPlan.checkRevision(
+                            before.revision() - 1,
+                            state.getSweepRevision(),
+                            state.getRevision() - (before.ordinal() > 0 ? 1 : 0));
+                    HistoryHolds.of(storage)
+                            .hold(hold.getId(), reader.layout().namespace(), hold.getRevision());
+                    int pageBytes = RangeQuery.pageBytesOf(list.getRange());
+                    responseBytes.accept(pageBytes);
+                    List<KeyValue> entries =
+                            new RangeQuery(reader, list.getRange(), before, pageBytes)
+                                    .page(afterKey, list.getCount());
+                    return KeySpaceResponse.newBuilder()
+                            .setEntryPage(encode(entries, request.getFieldNumber()));
+                });
+    }
+
+    private static EntryPage.Builder encode(List<KeyValue> entries, int field) {
+        byte[] encoded =
+                new byte
+                        [entries.stream()
+                                .mapToInt(each -> CodedOutputStream.computeMessageSize(field, each))
+                                .sum()];
+        CodedOutputStream out = CodedOutputStream.newInstance(encoded);
+        try {
+            for (KeyValue each : entries) {
+                out.writeMessage(field, each);
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        return EntryPage.newBuilder()
+                .setEncoded(UnsafeByteOperations.unsafeWrap(encoded))
+                .setCount(entries.size())
+                .setLastKey(entries.isEmpty() ? ByteString.EMPTY : entries.getLast().getKey());
+    }
+}

@@ -1,0 +1,53 @@
+package io.flaredb.etcd.request;
+
+import com.google.common.cache.Cache;
+import com.google.common.cache.CacheBuilder;
+import com.google.common.collect.MapMaker;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.storage.engine.ExtensionStorage;
+import java.time.Duration;
+import java.util.Map;
+
+/**
+ * The revisions that the reads on one store still need for their later pages. While the store
+ * leads, it postpones their sweep. Each page renews its hold, which also moves the hold to a new
+ * leader. Thread-safe.
+ */
+final class HistoryHolds {
+    /** Ends the hold of a node that has failed, or of a client that has stopped reading. */
+    private static final Duration TTL = Duration.ofMinutes(1);
+
+    private static final int MAX_HOLDS = 10_000;
+
+    /** A store loads separate instances of an extension for its requests and its deadlines. */
+    private static final Map<ExtensionStorage, HistoryHolds> BY_STORE =
+            new MapMaker().weakKeys().makeMap();
+
+    private record Hold(Namespace namespace, long revision) {}
+
+    private final Cache<Long, Hold> byId =
+            CacheBuilder.newBuilder().expireAfterWrite(TTL).maximumSize(MAX_HOLDS).build();
+
+    private HistoryHolds() {}
+
+    static HistoryHolds of(ExtensionStorage storage) {
+        return BY_STORE.computeIfAbsent(storage, _ -> new HistoryHolds());
+    }
+
+    void hold(long id, Namespace namespace, long revision) {
+        byId.put(id, new Hold(namespace, Math.max(1, revision)));
+    }
+
+    void release(long id) {
+        byId.invalidate(id);
+    }
+
+    /** Returns 0 if no revision is held. */
+    long oldestRevision(Namespace namespace) {
+        return byId.asMap().values().stream()
+                .filter(each -> each.namespace().equals(namespace))
+                .mapToLong(Hold::revision)
+                .min()
+                .orElse(0);
+    }
+}

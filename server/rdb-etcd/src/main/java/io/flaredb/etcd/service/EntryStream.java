@@ -1,0 +1,136 @@
+package io.flaredb.etcd.service;
+
+import com.google.common.io.ByteStreams;
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.RangeQuery;
+import io.flaredb.etcd.proto.DeferredEntries;
+import io.flaredb.etcd.proto.EntryPage;
+import io.flaredb.etcd.proto.EntryPageRequest;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.Status;
+import java.io.IOException;
+import java.io.InputStream;
+import java.util.concurrent.CompletionException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The encoding of a deferred list of entries. Reading it blocks for one page at a time. Not
+ * thread-safe.
+ */
+final class EntryStream extends InputStream {
+    /** A page exists as objects and encoded while it is built. */
+    private static final int PAGE_COPIES = 2;
+
+    private final KeySpaceClient keySpace;
+    private final PageMemory memory;
+    private final RequestContext context;
+    private final EntryPageRequest.Builder request; // for the current page
+    private PageMemory.@Nullable Turn turn;
+    private @Nullable EntryPage page;
+    private int offset;
+
+    EntryStream(
+            KeySpaceClient keySpace,
+            PageMemory memory,
+            RequestContext context,
+            EntryPageRequest first) {
+        this.keySpace = keySpace;
+        this.memory = memory;
+        this.context = new PatientCall(context, true);
+        this.request = first.toBuilder();
+    }
+
+    /** Returns the size of an unread stream. This may have to read all its pages. */
+    long sizeBytes() throws IOException {
+        if (request.getEntries().getEncodedBytes() > 0) {
+            return request.getEntries().getEncodedBytes();
+        }
+        try (var copy = new EntryStream(keySpace, memory, context, request.build())) {
+            return ByteStreams.exhaust(copy);
+        }
+    }
+
+    @Override
+    public int read() {
+        byte[] one = new byte[1];
+        return read(one, 0, 1) < 0 ? -1 : Byte.toUnsignedInt(one[0]);
+    }
+
+    @Override
+    public int read(byte[] target, int start, int length) {
+        long remaining = request.getEntries().getCount();
+        if (remaining == 0) {
+            return -1;
+        }
+        if (page == null) {
+            page = fetch();
+        }
+        ByteString encoded = page.getEncoded();
+        int size = Math.min(length, encoded.size() - offset);
+        encoded.substring(offset, offset + size).copyTo(target, start);
+        offset += size;
+        if (offset == encoded.size()) {
+            request.getEntriesBuilder().setCount(remaining - page.getCount());
+            request.setAfterKey(
+                    ByteString.copyFrom(
+                            page.getLastKey().toByteArray())); // does not retain the page
+            offset = 0;
+            close();
+        }
+        return size;
+    }
+
+    private EntryPage fetch() {
+        DeferredEntries list = request.getEntries();
+        turn =
+                memory.acquire(
+                        context.caller(),
+                        PAGE_COPIES
+                                * Math.max(
+                                        RangeQuery.pageBytesOf(list.getRange()),
+                                        list.getLargestEntryBytes()));
+        var read = KeySpaceRequest.newBuilder().setEntryPage(request).build();
+        // Only the leader can hold the history.
+        boolean usesReplica = list.getRange().getSerializable() && !keySpace.knowsLeader();
+        while (!context.isCancelled()) {
+            try {
+                EntryPage fetched =
+                        (usesReplica
+                                        ? keySpace.readReplica(read, context)
+                                        : keySpace.execute(read, context))
+                                .join()
+                                .getEntryPage();
+                if (fetched.getEncoded().size() <= offset) {
+                    throw EtcdError.COMPACTED.exception(); // a recovery has lost the revision
+                }
+                return fetched;
+            } catch (CompletionException e) {
+                if (!EtcdError.TOO_MANY_REQUESTS.isCauseOf(e)) {
+                    throw e;
+                }
+                Futures.poll(() -> true).join();
+            }
+        }
+        throw new EtcdException(Status.CANCELLED);
+    }
+
+    /** Drops the page if another call needs its memory. Reading then fetches the page again. */
+    void yieldMemory() {
+        if (turn != null && turn.areOthersWaiting()) {
+            close();
+        }
+    }
+
+    @Override
+    public void close() {
+        page = null;
+        if (turn != null) {
+            turn.release();
+            turn = null;
+        }
+    }
+}

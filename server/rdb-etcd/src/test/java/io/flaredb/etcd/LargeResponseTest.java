@@ -1,0 +1,232 @@
+package io.flaredb.etcd;
+
+import static io.flaredb.etcd.EtcdRequests.delete;
+import static io.flaredb.etcd.EtcdRequests.get;
+import static io.flaredb.etcd.EtcdRequests.put;
+import static io.flaredb.etcd.EtcdRequests.range;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.common.collect.Lists;
+import com.google.protobuf.util.JsonFormat;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.DeleteRangeResponse;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.ResponseOp;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.rpc.ServerEnvironment;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Random;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+@Timeout(120)
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SuppressWarnings("NullAway.Init")
+class LargeResponseTest {
+    private final SimpleMeterRegistry metrics = new SimpleMeterRegistry();
+    private TestKeySpace space;
+    private Random random;
+    private List<KeyValue> stored;
+
+    @BeforeAll
+    void start(@TempDir Path directory) {
+        long seed = System.nanoTime();
+        System.out.println("seed " + seed);
+        random = new Random(seed);
+        space = new TestKeySpace(directory, ServerEnvironment.DEFAULT.withMeterRegistry(metrics));
+        stored = load("big/", 120);
+    }
+
+    @AfterAll
+    void stop() {
+        space.close();
+    }
+
+    /** Writes values of about 300 KB in random order, and returns the entries in key order. */
+    private List<KeyValue> load(String prefix, int count) {
+        List<String> keys =
+                new ArrayList<>(IntStream.range(0, count).mapToObj(i -> prefix + i).toList());
+        Collections.shuffle(keys, random);
+        keys.forEach(key ->
+                space.kv()
+                        .put(
+                                put(
+                                                key,
+                                                String.valueOf(random.nextInt(10))
+                                                        .repeat(100_000 + random.nextInt(400_000)))
+                                        .build()));
+        return keys.stream()
+                .sorted()
+                .map(key -> space.kv().range(get(key).build()).getKvs(0))
+                .toList();
+    }
+
+    /** A failure must not print the values. */
+    private static void assertSame(List<KeyValue> actual, List<KeyValue> expected) {
+        assertThat(Lists.transform(actual, KeyValue::getModRevision))
+                .isEqualTo(Lists.transform(expected, KeyValue::getModRevision));
+        assertThat(actual.equals(expected)).isTrue();
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "KEY, ASCEND, 0",
+        "KEY, NONE, 30",
+        "KEY, DESCEND, 0",
+        "KEY, DESCEND, 30",
+        "MOD, DESCEND, 0",
+        "CREATE, ASCEND, 50",
+        "VERSION, DESCEND, 50",
+        "VALUE, ASCEND, 0"
+    })
+    void rangeOfManyPagesIsServedInAnyOrder(
+            RangeRequest.SortTarget target, RangeRequest.SortOrder order, int limit) {
+        Comparator<KeyValue> ascending =
+                switch (target) {
+                    case MOD, CREATE -> Comparator.comparing(KeyValue::getModRevision);
+                    case VERSION -> Comparator.comparing(KeyValue::getVersion);
+                    case VALUE -> Comparator.comparing(each -> each.getValue().toStringUtf8());
+                    default -> Comparator.comparing(each -> each.getKey().toStringUtf8());
+                };
+
+        RangeResponse response =
+                space.kv()
+                        .range(
+                                range("big/", "big0")
+                                        .setSortTarget(target)
+                                        .setSortOrder(order)
+                                        .setLimit(limit)
+                                        .setMinModRevision(5)
+                                        .build());
+
+        assertSame(
+                response.getKvsList(),
+                stored.stream()
+                        .filter(each -> each.getModRevision() >= 5)
+                        .sorted(
+                                order == RangeRequest.SortOrder.DESCEND
+                                        ? ascending.reversed()
+                                        : ascending)
+                        .limit(limit == 0 ? stored.size() : limit)
+                        .toList());
+        assertThat(response.getCount()).isEqualTo(stored.size());
+        assertThat(response.getMore()).isEqualTo(limit > 0);
+        assertThat(
+                        metrics.find("flaredb.rpc.duration")
+                                .tags("grpc_method", "Range", "result", "cancelled")
+                                .timers())
+                .isEmpty();
+    }
+
+    @Test
+    void eachOperationOfATransactionGetsItsOwnLargeList() {
+        List<KeyValue> old = load("txn/", 30);
+        String large = "v".repeat(1_400_000);
+        var txn = TxnRequest.newBuilder();
+        for (int i = 0; i < 3; i++) {
+            space.kv().put(put("put/" + i, large).build());
+            txn.addSuccessBuilder().setRequestPut(put("put/" + i, "new").setPrevKv(true));
+        }
+        var nested = txn.addSuccessBuilder().getRequestTxnBuilder();
+        nested.addSuccessBuilder().setRequestDeleteRange(delete("txn/0", ""));
+        nested.addSuccessBuilder().setRequestRange(range("txn/", "txn0"));
+        txn.addSuccessBuilder().setRequestDeleteRange(delete("txn/", "txn0").setPrevKv(true));
+        txn.addSuccessBuilder().setRequestRange(range("big/", "big0"));
+
+        List<ResponseOp> results = space.kv().txn(txn.build()).getResponsesList();
+
+        assertThat(results.subList(0, 3))
+                .map(each -> each.getResponsePut().getPrevKv().getValue().size())
+                .containsOnly(large.length());
+        assertSame(
+                results.get(3).getResponseTxn().getResponses(1).getResponseRange().getKvsList(),
+                old.subList(1, 30));
+        assertSame(results.get(4).getResponseDeleteRange().getPrevKvsList(), old.subList(1, 30));
+        assertSame(results.get(5).getResponseRange().getKvsList(), stored);
+    }
+
+    @Test
+    void gatewaySendsALargeRangeThatIsCompactedMeanwhile() throws Exception {
+        List<KeyValue> old = load("big0", 3);
+        var request =
+                HttpRequest.newBuilder(URI.create("http://" + space.address() + "/v3/kv/range"))
+                        .POST(
+                                HttpRequest.BodyPublishers.ofString(
+                                        JsonFormat.printer().print(range("big/", "big1"))))
+                        .build();
+        var keySpace =
+                new KeySpaceClient(
+                        space.cluster().store().node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        var response = RangeResponse.newBuilder();
+
+        try (HttpClient http =
+                        HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+                InputStream body =
+                        http.send(request, HttpResponse.BodyHandlers.ofInputStream()).body()) {
+            long revision =
+                    space.kv()
+                            .deleteRange(delete("big0", "big1").build())
+                            .getHeader()
+                            .getRevision();
+            var compacted =
+                    KVGrpc.newFutureStub(space.channel())
+                            .compact(
+                                    CompactionRequest.newBuilder()
+                                            .setRevision(revision)
+                                            .setPhysical(true)
+                                            .build());
+            await().until(() ->
+                    keySpace.state(KeySpaceClient.AS_NODE).join().getSweepPostponedMs() > 0);
+            JsonFormat.parser()
+                    .merge(new InputStreamReader(body, StandardCharsets.UTF_8), response);
+            compacted.get();
+        }
+
+        assertSame(response.getKvsList(), Stream.concat(stored.stream(), old.stream()).toList());
+    }
+
+    @Test
+    void deletesMoreKeysThanOneLogEntryMayChange() {
+        for (int i = 0; i < 15; i++) {
+            var txn = TxnRequest.newBuilder();
+            for (int j = 0; j < 90; j++) {
+                txn.addSuccessBuilder()
+                        .setRequestPut(put("many/" + i + "/" + j + "k".repeat(16_000), ""));
+            }
+            space.kv().txn(txn.build());
+        }
+        long revision = space.kv().range(get("none").build()).getHeader().getRevision();
+
+        DeleteRangeResponse response = space.kv().deleteRange(delete("many/", "many0").build());
+
+        assertThat(response.getDeleted()).isEqualTo(15 * 90);
+        assertThat(response.getHeader().getRevision()).isEqualTo(revision + 1);
+        assertThat(space.kv().range(range("many/", "many0").build()).getCount()).isZero();
+    }
+}

@@ -1,0 +1,93 @@
+package io.flaredb.etcd.service;
+
+import static io.flaredb.etcd.EtcdRequests.put;
+import static io.flaredb.etcd.EtcdRequests.range;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Descriptors.Descriptor;
+import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.rpc.memory.ResponseWriter;
+import io.grpc.Status;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(120)
+class KvResponseTest {
+    /** A client that reads one chunk, and the rest when it is resumed. */
+    private static final class StalledClient implements ResponseWriter {
+        final CompletableFuture<Boolean> stalled = new CompletableFuture<>();
+        final CompletableFuture<Boolean> resumed = new CompletableFuture<>();
+        final ByteString.Output received = ByteString.newOutput();
+
+        @Override
+        public void write(
+                Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent)
+                throws IOException {
+            received.write(message.readNBytes(CHUNK_BYTES));
+            stalled.complete(true);
+            awaitSent.accept(resumed);
+            message.transferTo(received);
+        }
+
+        @Override
+        public void finish(Status status) {}
+    }
+
+    @Test
+    void responsesTakeTurnsEvenBehindAClientThatDoesNotRead(@TempDir Path directory)
+            throws IOException {
+        try (TestKeySpace space = new TestKeySpace(directory)) {
+            for (int i = 0; i < 5; i++) {
+                space.kv().put(put("k" + i, "v".repeat(500_000)).build());
+            }
+            var client =
+                    new KeySpaceClient(
+                            space.cluster().store().node(),
+                            EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            KeySpaceResponse first =
+                    client.execute(
+                                    KeySpaceRequest.newBuilder().setRange(range("k", "l")).build(),
+                                    KeySpaceClient.AS_NODE)
+                            .join();
+            PageMemory onePage = new PageMemory(1);
+            Supplier<KvResponse<RangeResponse>> responses =
+                    () ->
+                            new KvResponse<>(
+                                    first.getRange(),
+                                    first,
+                                    false,
+                                    client,
+                                    onePage,
+                                    KeySpaceClient.AS_NODE);
+            StalledClient slow = new StalledClient();
+            var sent =
+                    CompletableFuture.supplyAsync(
+                            () -> responses.get().writeTo(slow), Thread::startVirtualThread);
+            slow.stalled.join();
+
+            var others = Stream.generate(responses).limit(20).map(KvResponse::toMessage).toList();
+
+            assertThat(others).map(each -> each.join().getKvsCount()).containsOnly(5);
+            slow.resumed.complete(true);
+            assertThat(sent.join()).isEqualTo(Status.OK);
+            assertThat(
+                            RangeResponse.parseFrom(slow.received.toByteString())
+                                    .equals(others.getFirst().join()))
+                    .isTrue();
+        }
+    }
+}
