@@ -56,8 +56,10 @@ public final class BoundedDecoder<M extends Message> {
 
     private final Schema schema;
     private final Parser<M> parser;
+    private final int maxFields;
 
-    private BoundedDecoder(Schema schema, Parser<M> parser) {
+    private BoundedDecoder(Schema schema, Parser<M> parser, int maxFields) {
+        this.maxFields = maxFields;
         this.schema = schema;
         this.parser = parser;
     }
@@ -67,7 +69,13 @@ public final class BoundedDecoder<M extends Message> {
     public static <M extends Message> BoundedDecoder<M> of(M prototype) {
         return new BoundedDecoder<>(
                 Schema.of(prototype.getDescriptorForType(), new HashMap<>()),
-                DiscardUnknownFieldsParser.wrap((Parser<M>) prototype.getParserForType()));
+                DiscardUnknownFieldsParser.wrap((Parser<M>) prototype.getParserForType()),
+                MAX_FIELDS);
+    }
+
+    /** Returns a decoder with another limit than {@link #MAX_FIELDS}. */
+    public BoundedDecoder<M> withMaxFields(int value) {
+        return new BoundedDecoder<>(schema, parser, value);
     }
 
     /** Returns a decoder for the messages of a generated gRPC method. */
@@ -129,7 +137,7 @@ public final class BoundedDecoder<M extends Message> {
 
     /** Checks the limits and returns the number of fields. */
     private int scan(CodedInputStream in) throws InvalidProtocolBufferException {
-        Scan scan = new Scan(in);
+        Scan scan = new Scan(in, maxFields);
         try {
             scan.message(schema, 0);
         } catch (InvalidProtocolBufferException e) {
@@ -200,9 +208,11 @@ public final class BoundedDecoder<M extends Message> {
     /** One pass over one message. */
     private static final class Scan {
         private final CodedInputStream in;
+        private final int maxFields;
         private int fields;
 
-        Scan(CodedInputStream in) {
+        Scan(CodedInputStream in, int maxFields) {
+            this.maxFields = maxFields;
             this.in = in;
         }
 
@@ -285,11 +295,11 @@ public final class BoundedDecoder<M extends Message> {
         }
 
         private void count(String where) throws InvalidProtocolBufferException {
-            if (++fields > MAX_FIELDS) {
+            if (++fields > maxFields) {
                 throw invalid(
                         ("the message has at least %d fields and list elements, the last in %s;"
                                         + " the maximum is %d")
-                                .formatted(fields, where, MAX_FIELDS));
+                                .formatted(fields, where, maxFields));
             }
         }
 

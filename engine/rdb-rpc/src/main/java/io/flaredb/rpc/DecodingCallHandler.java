@@ -40,27 +40,29 @@ final class DecodingCallHandler<Q, R> implements ServerCallHandler<InputStream, 
                 }
             };
 
-    /** Bounds the work that a few compressed KiB cause on an event loop. */
-    private static final int MAX_DECOMPRESSED_BYTES = 2 << 20;
-
     private final ServerCallHandler<Q, R> handler;
     private final BoundedDecoder<Message> decoder;
-    private final int maxBytes;
+    private final DecodingLimits limits;
 
-    private DecodingCallHandler(ServerMethodDefinition<Q, R> method, int maxBytes) {
+    private DecodingCallHandler(ServerMethodDefinition<Q, R> method, DecodingLimits limits) {
         this.handler = method.getServerCallHandler();
         this.decoder =
-                BoundedDecoder.forMarshaller(method.getMethodDescriptor().getRequestMarshaller());
-        this.maxBytes = maxBytes;
+                BoundedDecoder.forMarshaller(method.getMethodDescriptor().getRequestMarshaller())
+                        .withMaxFields(limits.fields());
+        this.limits = limits;
     }
 
     /** Binds a service so that all its methods decode requests of up to {@code maxBytes}. */
     static ServerServiceDefinition bind(BindableService service, int maxBytes) {
+        return bind(service, new DecodingLimits(maxBytes, maxBytes, BoundedDecoder.MAX_FIELDS));
+    }
+
+    static ServerServiceDefinition bind(BindableService service, DecodingLimits limits) {
         ServerServiceDefinition original = service.bindService();
         var descriptor =
                 ServiceDescriptor.newBuilder(original.getServiceDescriptor().getName())
                         .setSchemaDescriptor(original.getServiceDescriptor().getSchemaDescriptor());
-        var methods = original.getMethods().stream().map(method -> bind(method, maxBytes)).toList();
+        var methods = original.getMethods().stream().map(method -> bind(method, limits)).toList();
         methods.forEach(method -> descriptor.addMethod(method.getMethodDescriptor()));
         var bound = ServerServiceDefinition.builder(descriptor.build());
         methods.forEach(bound::addMethod);
@@ -68,11 +70,11 @@ final class DecodingCallHandler<Q, R> implements ServerCallHandler<InputStream, 
     }
 
     private static <Q, R> ServerMethodDefinition<InputStream, R> bind(
-            ServerMethodDefinition<Q, R> original, int maxBytes) {
+            ServerMethodDefinition<Q, R> original, DecodingLimits limits) {
         var method = original.getMethodDescriptor();
         return ServerMethodDefinition.create(
                 method.toBuilder(UNDECODED, method.getResponseMarshaller()).build(),
-                new DecodingCallHandler<>(original, maxBytes));
+                new DecodingCallHandler<>(original, limits));
     }
 
     @Override
@@ -86,19 +88,16 @@ final class DecodingCallHandler<Q, R> implements ServerCallHandler<InputStream, 
     @SuppressWarnings("unchecked") // the decoder was created for the method's request type
     private Q decode(InputStream received) throws IOException {
         InputStream message = received instanceof KnownLength ? received : decompress(received);
-        if (message.available() > maxBytes) {
+        if (message.available() > limits.bytes()) {
             throw new IOException(
                     "the message is %d bytes; the maximum is %d"
-                            .formatted(message.available(), maxBytes));
+                            .formatted(message.available(), limits.bytes()));
         }
         return (Q) decoder.decode(message, InboundMemoryLimiter::admitDecodedFields);
     }
 
     private InputStream decompress(InputStream compressed) throws IOException {
-        int limit =
-                Math.min(
-                        Math.min(maxBytes, MAX_DECOMPRESSED_BYTES),
-                        InboundMemoryLimiter.maxRequestBytes());
+        int limit = Math.min(limits.decompressedBytes(), InboundMemoryLimiter.maxRequestBytes());
         byte[] message = compressed.readNBytes(limit + 1);
         if (message.length > limit) {
             throw new IOException(

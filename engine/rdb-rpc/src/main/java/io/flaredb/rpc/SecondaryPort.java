@@ -89,6 +89,7 @@ public final class SecondaryPort implements AutoCloseable {
             HostAndPort listen,
             @Nullable DedicatedTls dedicatedTls,
             List<? extends BindableService> services,
+            DecodingLimits limits,
             ServerInterceptor authenticator,
             HttpProtocol http,
             Duration grace) {
@@ -143,8 +144,7 @@ public final class SecondaryPort implements AutoCloseable {
                                 health.service(), RpcServer.MAX_BUILT_IN_MESSAGE_BYTES),
                         healthStreams));
         for (BindableService service : services) {
-            ServerServiceDefinition definition =
-                    DecodingCallHandler.bind(service, RpcServer.MAX_INBOUND_MESSAGE_BYTES);
+            ServerServiceDefinition definition = DecodingCallHandler.bind(service, limits);
             builder.addService(definition);
         }
         server = builder.build();

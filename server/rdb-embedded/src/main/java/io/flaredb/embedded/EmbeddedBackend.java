@@ -233,7 +233,7 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline) {
+    public CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
         return retry.run(deadline, () -> confirmWritable(region.range().startInclusive()))
                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                 .handle((index, error) -> {
@@ -242,7 +242,7 @@ final class EmbeddedBackend implements Backend {
                                 "the embedded store cannot write: "
                                         + Futures.unwrap(error).getMessage());
                     }
-                    return null;
+                    return List.of();
                 });
     }
 

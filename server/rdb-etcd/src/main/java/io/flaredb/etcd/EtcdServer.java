@@ -7,6 +7,8 @@ import io.flaredb.etcd.lock.EtcdElectionService;
 import io.flaredb.etcd.lock.EtcdLockService;
 import io.flaredb.etcd.lock.RecipeRunner;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.Retention;
+import io.flaredb.etcd.service.AutoCompactor;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdAuthService;
 import io.flaredb.etcd.service.EtcdAuthenticator;
@@ -23,6 +25,8 @@ import io.flaredb.etcd.watch.EtcdWatchService;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.rpc.DecodingLimits;
+import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
@@ -33,8 +37,10 @@ import io.flaredb.server.StoreServer;
 import io.grpc.BindableService;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -55,6 +61,7 @@ public final class EtcdServer implements AutoCloseable {
     private final EtcdWatchDispatcher watches;
     private final RecipeRunner recipes;
     private final SecondaryPort server;
+    private final @Nullable AutoCompactor compactor;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
 
     private EtcdServer(
@@ -66,8 +73,9 @@ public final class EtcdServer implements AutoCloseable {
         TlsFiles tls = options.tls();
         node = store.node();
         namespace = namespaceOf(name);
-        KeySpaceClient keySpace = new KeySpaceClient(node, namespace);
-        CallBinder binder = new CallBinder(store.rpc().loops(), store.responseBudget());
+        KeySpaceClient keySpace = new KeySpaceClient(node, namespace, options.limits());
+        CallBinder binder =
+                new CallBinder(store.rpc().loops(), store.responseBudget(), options.limits());
         EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
         terminator = new StreamTerminator(keySpace, store.options().watchLimits().maxWatches());
         watches =
@@ -103,6 +111,10 @@ public final class EtcdServer implements AutoCloseable {
                                 : new SecondaryPort.DedicatedTls(
                                         tls, CallerIdentity.ownerOf(namespace)),
                         services,
+                        new DecodingLimits(
+                                RpcServer.MAX_INBOUND_MESSAGE_BYTES,
+                                options.limits().messageBytes(),
+                                options.limits().fields()),
                         authenticator,
                         new JsonGateway(
                                 services,
@@ -112,11 +124,14 @@ public final class EtcdServer implements AutoCloseable {
                                 gatewayLimits),
                         STOP_GRACE);
         try {
-            members.publish(clientUrl(store, options));
+            members.publish(
+                    Objects.requireNonNullElse(options.clientUrl(), defaultUrl(store, options)));
         } catch (IllegalArgumentException e) {
             server.close();
             throw e;
         }
+        Retention retention = options.retention();
+        compactor = retention == null ? null : new AutoCompactor(keySpace, retention);
     }
 
     /**
@@ -136,7 +151,7 @@ public final class EtcdServer implements AutoCloseable {
      */
     public static EtcdServer start(
             StoreServer store, String name, HostAndPort address, EtcdServerOptions options) {
-        return start(store, name, address, options, GatewayLimits.DEFAULT);
+        return start(store, name, address, options, GatewayLimits.of(options.limits()));
     }
 
     /** Starts a server with custom limits. Visible for tests. */
@@ -165,7 +180,7 @@ public final class EtcdServer implements AutoCloseable {
         return Namespace.of(KeySpaceLayout.TYPE, name);
     }
 
-    private String clientUrl(StoreServer store, EtcdServerOptions options) {
+    private String defaultUrl(StoreServer store, EtcdServerOptions options) {
         HostAndPort listen = server.address();
         boolean hasTls =
                 options.tls() != null || store.options().environment().accessControl().isEnabled();
@@ -199,6 +214,9 @@ public final class EtcdServer implements AutoCloseable {
     @Override
     public void close() {
         isolated.complete(false);
+        if (compactor != null) {
+            compactor.close();
+        }
         server.stopAccepting();
         recipes.close();
         terminator.close();

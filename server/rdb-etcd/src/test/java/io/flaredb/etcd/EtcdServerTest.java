@@ -26,6 +26,7 @@ import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdLeaseService;
@@ -227,10 +228,10 @@ class EtcdServerTest {
 
     @Test
     void rejectsAnOversizedPayloadBeforeDecodingIt() {
-        var request = KeySpaceRequest.newBuilder().setRange(get("k".repeat(3 << 20))).build();
+        var request = KeySpaceRequest.newBuilder().setRange(get("k".repeat(13 << 20))).build();
 
         assertThatThrownBy(() -> sendNatively(request, RequestId.getDefaultInstance()))
-                .hasMessageContaining("the maximum is 2098176");
+                .hasMessageContaining("the maximum is 13108224");
     }
 
     @Test
@@ -241,7 +242,8 @@ class EtcdServerTest {
         var binder =
                 new CallBinder(
                         space.cluster().store().rpc().loops(),
-                        space.cluster().store().responseBudget());
+                        space.cluster().store().responseBudget(),
+                        EtcdRequestLimits.DEFAULT);
         try (StreamTerminator terminator = new StreamTerminator(keySpace, 0);
                 RpcServer server =
                         RpcServer.start(

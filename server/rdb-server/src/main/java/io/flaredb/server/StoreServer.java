@@ -359,7 +359,8 @@ public final class StoreServer implements AutoCloseable {
                                             node.router(),
                                             node.confChanges(),
                                             node.membershipVerifier(),
-                                            node.rangeChanges()),
+                                            node.rangeChanges(),
+                                            node.engine()),
                                     address()));
                     server.add(
                             checkingTargetHost(

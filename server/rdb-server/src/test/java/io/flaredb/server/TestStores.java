@@ -93,7 +93,8 @@ public final class TestStores implements AutoCloseable {
                         node.router(),
                         node.confChanges(),
                         node.membershipVerifier(),
-                        node.rangeChanges()));
+                        node.rangeChanges(),
+                        node.engine()));
         node.start();
         return node;
     }

@@ -1,30 +1,37 @@
 package io.flaredb.cli.daemon;
 
 import com.google.common.collect.Maps;
+import com.google.common.collect.Sets;
+import io.flaredb.cli.daemon.EtcdValues.ClientUrl;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.tls.SecurityOptions;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.EtcdServerOptions;
+import io.flaredb.etcd.proto.Retention;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFileException;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.node.tls.DedicatedCertificateCheck;
 import io.flaredb.server.StoreServer;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
+import java.util.function.ToIntFunction;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
-import picocli.CommandLine.TypeConversionException;
 
 /** The options that serve etcd key spaces. Each has one value per key space. Not thread-safe. */
 public final class EtcdOptions {
@@ -32,6 +39,11 @@ public final class EtcdOptions {
     private static final String CA = "--etcd-trusted-ca-file";
     private static final String CERT = "--etcd-cert-file";
     private static final String KEY = "--etcd-key-file";
+    private static final String URL = "--etcd-advertise-client-url";
+    private static final String MODE = "--etcd-auto-compaction-mode";
+    private static final String RETENTION = "--etcd-auto-compaction-retention";
+    private static final String TXN_OPS = "--etcd-max-txn-ops";
+    private static final String REQUEST_BYTES = "--etcd-max-request-bytes";
 
     @Spec(Spec.Target.MIXEE)
     @SuppressWarnings("NullAway.Init")
@@ -64,6 +76,41 @@ public final class EtcdOptions {
             description = "PEM file with the private key of --etcd-cert-file.")
     private @Nullable String keyFiles;
 
+    @Option(
+            names = URL,
+            paramLabel = "[NAME=]URL,...",
+            description =
+                    "The URL of this node in a key space's member list, for clients behind NAT or a load balancer. Default: from --etcd-addr, or on all interfaces from --advertise-addr.")
+    private @Nullable String clientUrls;
+
+    @Option(
+            names = MODE,
+            paramLabel = "[NAME=]MODE,...",
+            description =
+                    "The unit of --etcd-auto-compaction-retention: periodic for an age, or revision. Default: periodic.")
+    private @Nullable String compactionModes;
+
+    @Option(
+            names = RETENTION,
+            paramLabel = "[NAME=]VALUE,...",
+            description =
+                    "The history that automatic compaction keeps: hours, a duration such as 30m, or a number of revisions. Default: 0, which turns it off.")
+    private @Nullable String retentions;
+
+    @Option(
+            names = TXN_OPS,
+            paramLabel = "[NAME=]N,...",
+            description =
+                    "Maximum number of operations in an etcd transaction, from 1 to 32768. Default: 128.")
+    private @Nullable String maxTxnOps;
+
+    @Option(
+            names = REQUEST_BYTES,
+            paramLabel = "[NAME=]N,...",
+            description =
+                    "Maximum size of an etcd write request in bytes, from 1 to 12582912 (12 MiB). Default: 1572864.")
+    private @Nullable String maxRequestBytes;
+
     private final Map<String, TlsFiles> tlsFiles = new LinkedHashMap<>();
 
     /** The running servers, in the order of the option. */
@@ -84,8 +131,16 @@ public final class EtcdOptions {
         }
     }
 
-    /** Returns the address of each key space, or throws a {@link ParameterException}. */
-    public Map<String, HostAndPort> parse() {
+    /** Throws a {@link ParameterException} if an option is invalid. Reads no files. */
+    public void check() {
+        // Without a key space, this still rejects the other options.
+        for (String name : Sets.union(parse().keySet(), Set.of(EtcdServer.DEFAULT_NAME))) {
+            var _ = optionsOf(name);
+        }
+    }
+
+    /** Returns the address of each key space. */
+    private Map<String, HostAndPort> parse() {
         return parse(OPTION, addresses, HostAndPort::parse);
     }
 
@@ -108,10 +163,15 @@ public final class EtcdOptions {
                                     .formatted(name));
                 }
             }
-        } catch (IllegalArgumentException | TypeConversionException e) {
-            throw new ParameterException(mixee.commandLine(), option + ": " + e.getMessage(), e);
+        } catch (IllegalArgumentException e) {
+            throw invalid(option, e);
         }
         return parsed;
+    }
+
+    private ParameterException invalid(String option, IllegalArgumentException cause) {
+        return new ParameterException(
+                mixee.commandLine(), option + ": " + cause.getMessage(), cause);
     }
 
     /** Parses an option whose key spaces must have an address. */
@@ -173,8 +233,41 @@ public final class EtcdOptions {
         return tlsFiles;
     }
 
-    private EtcdServerOptions optionsOf(String name) {
-        return new EtcdServerOptions(tlsFiles.get(name));
+    EtcdServerOptions optionsOf(String name) {
+        ClientUrl url = setting(URL, clientUrls, EtcdValues::url).get(name);
+        return new EtcdServerOptions(
+                tlsFiles.get(name),
+                url == null ? null : url.toString(),
+                new EtcdRequestLimits(
+                        limitOf(name, TXN_OPS, maxTxnOps, EtcdRequestLimits::txnOperations),
+                        limitOf(
+                                name,
+                                REQUEST_BYTES,
+                                maxRequestBytes,
+                                EtcdRequestLimits::writeBytes)),
+                retentionOf(name));
+    }
+
+    private int limitOf(
+            String name,
+            String option,
+            @Nullable String list,
+            ToIntFunction<EtcdRequestLimits> limit) {
+        int max = limit.applyAsInt(EtcdRequestLimits.MAX);
+        return setting(option, list, text -> (int) EtcdValues.integer(text, 1, max))
+                .getOrDefault(name, limit.applyAsInt(EtcdRequestLimits.DEFAULT));
+    }
+
+    private @Nullable Retention retentionOf(String name) {
+        var mode =
+                setting(MODE, compactionModes, EtcdValues::compactionMode)
+                        .getOrDefault(name, EtcdValues::age);
+        try {
+            return mode.apply(setting(RETENTION, retentions, text -> text).getOrDefault(name, "0"))
+                    .orElse(null);
+        } catch (IllegalArgumentException e) {
+            throw invalid(RETENTION, e);
+        }
     }
 
     /** Starts the servers. If that fails, it closes them and the store. */
@@ -191,24 +284,26 @@ public final class EtcdOptions {
         }
     }
 
-    /**
-     * Returns the options that make a child process serve these addresses with the same settings.
-     */
-    public List<String> arguments(Map<String, HostAndPort> own) {
-        return mixee.options().stream()
-                .filter(option ->
-                        option.longestName().startsWith("--etcd-") && option.getValue() != null)
-                .map(option ->
-                        option.longestName()
-                                + '='
-                                + (option.longestName().equals(OPTION)
-                                        ? format(own)
-                                        : option.<String>getValue()))
-                .toList();
+    /** Returns these options for a child process, given the mapping to its addresses. */
+    public List<String> arguments(UnaryOperator<HostAndPort> toOwn) {
+        Map<String, String> own =
+                Map.of(
+                        OPTION,
+                        format(parse(OPTION, addresses, toOwn.compose(HostAndPort::parse))),
+                        URL,
+                        format(parse(URL, clientUrls, text -> EtcdValues.url(text).map(toOwn))));
+        List<String> arguments = new ArrayList<>();
+        for (OptionSpec option : mixee.options()) {
+            String name = option.longestName();
+            if (name.startsWith("--etcd-") && option.getValue() instanceof String value) {
+                arguments.add(name + '=' + own.getOrDefault(name, value));
+            }
+        }
+        return arguments;
     }
 
-    private static String format(Map<String, HostAndPort> addresses) {
-        return addresses.entrySet().stream()
+    private static String format(Map<String, ?> values) {
+        return values.entrySet().stream()
                 .map(each ->
                         (each.getKey().equals(EtcdServer.DEFAULT_NAME) ? "" : each.getKey() + '=')
                                 + each.getValue())

@@ -1,6 +1,5 @@
 package io.flaredb.cli.dev;
 
-import com.google.common.collect.Maps;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.daemon.AddressOptions;
@@ -91,7 +90,7 @@ public final class DevCommand extends DaemonCommand {
 
     @Override
     protected void checkOptions() {
-        var _ = etcd.parse();
+        etcd.check();
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
             directory.checkSingleProcessLayout();
@@ -239,9 +238,7 @@ public final class DevCommand extends DaemonCommand {
     /** Gives the nodes consecutive ports for each key space. */
     private List<String> etcdArguments(int node) {
         try {
-            return etcd.arguments(
-                    Maps.transformValues(
-                            etcd.parse(), first -> DevAddresses.offset(first, node, nodes)));
+            return etcd.arguments(first -> DevAddresses.offset(first, node, nodes));
         } catch (IllegalArgumentException e) {
             throw new ParameterException(spec.commandLine(), e.getMessage(), e);
         }

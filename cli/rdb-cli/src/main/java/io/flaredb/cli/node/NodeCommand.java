@@ -74,7 +74,7 @@ public final class NodeCommand extends DaemonCommand {
     @Override
     protected void checkOptions() {
         parseJoinList(join);
-        var _ = etcd.parse();
+        etcd.check();
         new NodeDirectory(dataDir).checkLayout();
     }
 

@@ -139,6 +139,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
                     return write(request, update);
                 }
                 case COMPACT -> new HistorySweeper(update).compact(request.getCompact());
+                case AUTO_COMPACTION ->
+                        new RetentionExecutor(update).execute(request.getAutoCompaction());
                 case LEASE_GRANT -> response.setLeaseGrant(leases.grant(request.getLeaseGrant()));
                 case IMPORT_STEP ->
                         response.setState(

@@ -39,7 +39,8 @@ final class HistorySweeper {
     void compact(CompactionRequest request) {
         TxnPlan.checkRevision(
                 request.getRevision(), state.getCompactRevision() + 1, state.getRevision());
-        state.setCompactRevision(request.getRevision());
+        state.setCompactRevision(request.getRevision())
+                .setCompactionTimeMs(update.regionTimeMillis());
         if (request.getPhysical() || state.getSweepDeadlineMs() == 0) {
             schedule(request.getPhysical() ? PHYSICAL_DELAY_MILLIS : DELAY_MILLIS);
         }

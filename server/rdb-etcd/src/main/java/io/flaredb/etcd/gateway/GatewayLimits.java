@@ -1,6 +1,7 @@
 package io.flaredb.etcd.gateway;
 
 import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import java.time.Duration;
 
 /**
@@ -13,11 +14,20 @@ import java.time.Duration;
  */
 public record GatewayLimits(
         int bodyBytes, long totalBodyBytes, Duration idleTimeout, Duration transferTimeout) {
-    /** A body fits etcd's largest request, 2 MiB, in Base64. */
-    public static final GatewayLimits DEFAULT =
-            new GatewayLimits(
-                    3 << 20,
-                    HeapBudget.CLIENT_MESSAGES.bytes() / 4,
-                    Duration.ofMinutes(5),
-                    Duration.ofMinutes(1));
+    /** The average name and punctuation of a field. */
+    private static final int FIELD_BYTES = 16;
+
+    public static final GatewayLimits DEFAULT = of(EtcdRequestLimits.DEFAULT);
+
+    /** A body fits the largest request in Base64, and the names of a large transaction's fields. */
+    public static GatewayLimits of(EtcdRequestLimits requests) {
+        return new GatewayLimits(
+                requests.messageBytes() / 2 * 3
+                        + FIELD_BYTES
+                                * EtcdRequestLimits.FIELDS_PER_OPERATION
+                                * requests.txnOperations(),
+                HeapBudget.CLIENT_MESSAGES.bytes() / 4,
+                Duration.ofMinutes(5),
+                Duration.ofMinutes(1));
+    }
 }

@@ -44,6 +44,7 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     private final EtcdProbes probes;
     private final RpcMetrics metrics;
     private final GatewayLimits limits;
+    private final int maxElements;
     private final EtcdAuthenticator authenticator;
     private final FairMemoryPool bodies;
 
@@ -57,6 +58,7 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
         this.probes = new EtcdProbes(keySpace);
         this.metrics = metrics;
         this.limits = limits;
+        this.maxElements = keySpace.limits().fields();
         this.authenticator = authenticator;
         this.bodies = new FairMemoryPool(limits.totalBodyBytes(), System::nanoTime);
     }
@@ -82,6 +84,7 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
                         (request, channel) ->
                                 new RequestBody(
                                         limits.bodyBytes(),
+                                        maxElements,
                                         bodies,
                                         authenticator.identify(transport, metadataOf(request)),
                                         channel),

@@ -36,9 +36,11 @@ final class JsonRequestReader {
     private static final JsonFormat.Parser PARSER = JsonFormat.parser().ignoringUnknownFields();
 
     private final byte[] body;
+    private final int maxElements;
     private int position;
 
-    JsonRequestReader(byte[] body) {
+    JsonRequestReader(byte[] body, int maxElements) {
+        this.maxElements = maxElements;
         this.body = body;
     }
 
@@ -102,10 +104,10 @@ final class JsonRequestReader {
             }
             boolean startsElement = next == '{' || next == '[' || next == ',';
             allowsString = startsElement || next == ':' || (allowsString && isSpace(next));
-            if ((startsElement && ++elements > BoundedDecoder.MAX_FIELDS) || depth > MAX_DEPTH) {
+            if ((startsElement && ++elements > maxElements) || depth > MAX_DEPTH) {
                 throw invalid(
                         "it has more than %d elements or %d levels of nesting"
-                                .formatted(BoundedDecoder.MAX_FIELDS, MAX_DEPTH));
+                                .formatted(maxElements, MAX_DEPTH));
             }
         } while (depth > 0);
     }

@@ -22,6 +22,7 @@ final class RequestBody {
     private static final int UNCOUNTED_BYTES = InboundMemoryLimiter.MAX_ANONYMOUS_REQUEST_BYTES;
 
     private final int maxBytes;
+    private final int maxElements;
     private final FairMemoryPool.@Nullable Reservation memory;
     private ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     private long expectedBytes;
@@ -33,10 +34,12 @@ final class RequestBody {
      */
     RequestBody(
             int maxBytes,
+            int maxElements,
             FairMemoryPool pool,
             @Nullable CallerIdentity caller,
             Channel connection) {
         this.maxBytes = maxBytes;
+        this.maxElements = maxElements;
         this.memory =
                 caller == null
                         ? null
@@ -91,7 +94,7 @@ final class RequestBody {
             throw new EtcdException(rejection);
         }
         if (reader == null) {
-            reader = new JsonRequestReader(bytes.toByteArray());
+            reader = new JsonRequestReader(bytes.toByteArray(), maxElements);
             bytes = new ByteArrayOutputStream(0);
         }
         return reader;

@@ -3,7 +3,6 @@ package io.flaredb.etcd.lock;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.etcd.mvcc.EtcdException;
-import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.StreamTerminator;
@@ -130,7 +129,10 @@ public final class RecipeRunner implements AutoCloseable {
         try {
             call.holdRequest(
                     CALL_OVERHEAD_BYTES
-                            + REQUEST_COPIES * CallBinder.checkSize(request).getSerializedSize());
+                            + REQUEST_COPIES
+                                    * watches.requestLimits()
+                                            .checkSize(request)
+                                            .getSerializedSize());
         } catch (EtcdException e) {
             observer.onError(e);
             return;

@@ -107,6 +107,8 @@ public final class MvccReader {
                 .setSweepOrdinal(0)
                 .setSweepDeadlineMs(1)
                 .setVersionBase(versionBase)
+                .clearSamples()
+                .clearCompactionTimeMs()
                 .build();
     }
 

@@ -7,8 +7,11 @@ import com.google.protobuf.Parser;
 
 /** Decodes messages without copying their keys and values. */
 public final class Payloads {
-    /** The limit of etcd for the size of a write request. */
-    public static final int MAX_WRITE_BYTES = 1_536 * 1_024;
+    /**
+     * The highest limit for a write request. An event with its previous value must fit in one
+     * message between nodes.
+     */
+    public static final int MAX_WRITE_BYTES = 12 << 20;
 
     /** The limit for a response that is not read in pages. A node accepts 32 MiB from another. */
     public static final int MAX_RESPONSE_BYTES = 28 << 20;

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -11,6 +12,7 @@ import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.LeaseCaller;
+import io.flaredb.etcd.proto.Retention;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.Command.Extension.Kind;
 import io.flaredb.kv.command.CommandResult;
@@ -22,6 +24,7 @@ import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.extension.StoreExtension;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.function.Consumer;
@@ -33,13 +36,14 @@ public final class EtcdStoreExtension implements StoreExtension {
     public static final int MAX_RENEWALS = 1_024;
 
     /** The largest request that an etcd port accepts, and the fields that wrap it. */
-    private static final int MAX_PAYLOAD_BYTES = (2 << 20) + 1_024;
+    private static final int MAX_PAYLOAD_BYTES = EtcdRequestLimits.MAX.messageBytes() + 1_024;
 
     /** A smaller payload cannot have enough elements to matter. */
     private static final int MIN_CHECKED_BYTES = 64 << 10;
 
     private static final BoundedDecoder<KeySpaceRequest> DECODER =
-            BoundedDecoder.of(KeySpaceRequest.getDefaultInstance());
+            BoundedDecoder.of(KeySpaceRequest.getDefaultInstance())
+                    .withMaxFields(EtcdRequestLimits.MAX.fields());
 
     private static final Permissions WRITE_ALL =
             new Permissions(
@@ -94,6 +98,13 @@ public final class EtcdStoreExtension implements StoreExtension {
                 }
                 yield leaseUpdate(request, call, Kind.WRITE);
             }
+            case AUTO_COMPACTION -> {
+                Retention retention = request.getAutoCompaction();
+                if (retention.getAgeMs() <= 0 && retention.getRevisions() <= 0) {
+                    throw new IllegalArgumentException("the retention is not positive");
+                }
+                yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
+            }
             case LEASE_REVOKE -> leaseUpdate(request, call, Kind.DELETE);
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
@@ -129,6 +140,11 @@ public final class EtcdStoreExtension implements StoreExtension {
                                     + request.getRequestCase()
                                     + ", which clients cannot send");
         };
+    }
+
+    @Override
+    public @Nullable String warning(StorageEngine engine, RegionPeer region, Namespace namespace) {
+        return HistoryCheck.DEFAULT.warning(engine, region, namespace);
     }
 
     private static KeySpaceRequest decode(ByteString payload) {

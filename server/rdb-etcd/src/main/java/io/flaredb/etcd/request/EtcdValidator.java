@@ -22,7 +22,6 @@ import java.util.Set;
  * texts.
  */
 final class EtcdValidator {
-    private static final int MAX_OPERATIONS = 128;
 
     /** The keys that a list of operations may put, and the ranges that it may delete. */
     private record Writes(Set<Bytes> puts, KeyRangeSet deletes) {}
@@ -53,7 +52,7 @@ final class EtcdValidator {
     }
 
     static void check(TxnRequest txn) {
-        checkOperations(txn, MAX_OPERATIONS);
+        checkOperations(txn, EtcdRequestLimits.MAX.txnOperations());
         for (List<RequestOp> branch : List.of(txn.getSuccessList(), txn.getFailureList())) {
             if (branch.size() > 1 || (branch.size() == 1 && branch.getFirst().hasRequestTxn())) {
                 var _ = checkOverlaps(branch);
@@ -61,7 +60,7 @@ final class EtcdValidator {
         }
     }
 
-    private static void checkOperations(TxnRequest txn, int maxOperations) {
+    static void checkOperations(TxnRequest txn, int maxOperations) {
         int count =
                 Math.max(
                         txn.getCompareCount(),

@@ -69,7 +69,7 @@ public final class RequestTraits {
             case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
             case ALARM ->
                     changesAlarm(request) ? KvMethod.EXTENSION_WRITE : KvMethod.EXTENSION_SCAN;
-            case IMPORT_STEP -> KvMethod.EXTENSION_WRITE;
+            case IMPORT_STEP, AUTO_COMPACTION -> KvMethod.EXTENSION_WRITE;
             case IMPORT_READ, SNAPSHOT_STEP -> KvMethod.EXTENSION_SCAN;
         };
     }
@@ -81,7 +81,7 @@ public final class RequestTraits {
             case PUT -> "EtcdPut";
             case DELETE_RANGE -> "EtcdDeleteRange";
             case TXN -> "EtcdTxn";
-            case COMPACT -> "EtcdCompact";
+            case COMPACT, AUTO_COMPACTION -> "EtcdCompact";
             case LEASE_GRANT -> "EtcdLeaseGrant";
             case LEASE_REVOKE -> "EtcdLeaseRevoke";
             case LEASE_RENEWAL -> "EtcdLeaseKeepAlive";

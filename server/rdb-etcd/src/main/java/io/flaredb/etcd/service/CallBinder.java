@@ -2,7 +2,7 @@ package io.flaredb.etcd.service;
 
 import com.google.protobuf.Message;
 import com.google.protobuf.MessageLite;
-import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.memory.ResponseWriter;
@@ -10,7 +10,6 @@ import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.rpc.UnaryResponder;
 import io.grpc.ServerCallHandler;
-import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import java.util.concurrent.CompletableFuture;
@@ -18,9 +17,7 @@ import java.util.function.BiConsumer;
 import java.util.function.Function;
 
 /** Binds asynchronous methods to gRPC, with the store's limit on unsent responses. Thread-safe. */
-public record CallBinder(EventLoops loops, ResponseMemoryBudget budget) {
-    /** The limit of etcd's gRPC server. */
-    private static final int MAX_REQUEST_BYTES = 2 << 20;
+public record CallBinder(EventLoops loops, ResponseMemoryBudget budget, EtcdRequestLimits limits) {
 
     /** The implementation of a unary RPC. It must not block. */
     @FunctionalInterface
@@ -55,7 +52,7 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget) {
                     new UnaryResponder<>(
                             (ServerCallStreamObserver<R>) observer, loops.current(), budget, "");
             BiConsumer<T, UnaryResponder<R>> sender = senders.apply(request);
-            Futures.started(() -> method.call(checkSize(request), call))
+            Futures.started(() -> method.call(limits.checkSize(request), call))
                     .whenComplete((response, error) -> {
                         if (error == null) {
                             sender.accept(response, call);
@@ -64,16 +61,5 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget) {
                         }
                     });
         });
-    }
-
-    /** Returns the request, or throws {@link EtcdException} if etcd would not have decoded it. */
-    public static <Q extends MessageLite> Q checkSize(Q request) {
-        if (request.getSerializedSize() > MAX_REQUEST_BYTES) {
-            throw new EtcdException(
-                    Status.RESOURCE_EXHAUSTED.withDescription(
-                            "grpc: received message larger than max (%d vs. %d)"
-                                    .formatted(request.getSerializedSize(), MAX_REQUEST_BYTES)));
-        }
-        return request;
     }
 }

@@ -10,6 +10,7 @@ import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.StateRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
@@ -46,10 +47,16 @@ public final class KeySpaceClient {
 
     private final StoreNode node;
     private final Namespace namespace;
+    private final EtcdRequestLimits limits;
     private final ByteString prefix;
     private final AtomicLong term = new AtomicLong(1);
 
     public KeySpaceClient(StoreNode node, Namespace namespace) {
+        this(node, namespace, EtcdRequestLimits.DEFAULT);
+    }
+
+    public KeySpaceClient(StoreNode node, Namespace namespace, EtcdRequestLimits limits) {
+        this.limits = limits;
         this.node = node;
         this.namespace = namespace;
         this.prefix = ByteStrings.toProto(namespace.prefix());
@@ -68,6 +75,10 @@ public final class KeySpaceClient {
                 return timeout;
             }
         };
+    }
+
+    public EtcdRequestLimits limits() {
+        return limits;
     }
 
     public Namespace namespace() {
@@ -96,6 +107,10 @@ public final class KeySpaceClient {
      */
     public CompletableFuture<KeySpaceResponse> execute(
             KeySpaceRequest request, RequestContext context) {
+        EtcdException excess = limits.findExcess(request);
+        if (excess != null) {
+            return CompletableFuture.failedFuture(excess);
+        }
         return send(request, context)
                 .thenCompose(response -> {
                     if (response.getIsExpensive()) {

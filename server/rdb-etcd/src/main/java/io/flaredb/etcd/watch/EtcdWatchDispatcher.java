@@ -2,6 +2,7 @@ package io.flaredb.etcd.watch;
 
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.ResponseHeader;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.watch.StreamScheduler;
@@ -64,6 +65,10 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.scheduler = new StreamScheduler<>(resources);
         this.history = new HistoryClient(keySpace, loop, this::onHistoryRead);
         this.feed = new HistoryFeed(history, limits, this::onHistoryRead);
+    }
+
+    public EtcdRequestLimits requestLimits() {
+        return keySpace.limits();
     }
 
     /** Opens a stream without watchers. The caller must close it. */

@@ -4,7 +4,6 @@ import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
-import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.admission.UserQuota;
@@ -76,7 +75,7 @@ public final class EtcdWatchService implements BindableService {
             @Override
             public void onNext(WatchRequest request) {
                 try {
-                    sink.onRequestQueued(CallBinder.checkSize(request));
+                    sink.onRequestQueued(dispatcher.requestLimits().checkSize(request));
                     stream.onRequest(request);
                 } catch (EtcdException e) {
                     stream.fail(e.getStatus());

@@ -33,6 +33,7 @@ import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseRenewal;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.Retention;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.kv.apply.KvStateMachine;
@@ -583,6 +584,42 @@ class EtcdStateMachineTest {
     @Test
     void restoreSkipsRevisionsEvenIfTheClockIsYearsBehind() {
         assertThat(revisionAfterRestoreAt("2001-01-01T00:00:00Z")).isGreaterThan(1_000_000_000);
+    }
+
+    @Test
+    void retentionByAgeKeepsEveryRevisionThatWasCurrentWithinIt() {
+        var check = request().setAutoCompaction(Retention.newBuilder().setAgeMs(100));
+        apply(check);
+        assertThat(reader().isUntouched()).as("an import is still possible").isTrue();
+
+        for (timeMillis = 2; timeMillis < 300; timeMillis++) {
+            putKeys(0, "k"); // its revision equals the time
+            apply(check);
+            assertThat(state().getCompactRevision())
+                    .isBetween(timeMillis - 110, Math.max(-1, timeMillis - 100));
+            assertThat(state().getSamplesCount()).isLessThanOrEqualTo(11);
+        }
+        long restored = revisionAfterRestoreAt("2027-01-01T00:00:00Z");
+        putKeys(0, "k", "k");
+        timeMillis += 1_000;
+        apply(check);
+        assertThat(state().getCompactRevision()).isEqualTo(restored);
+        timeMillis += 100;
+        apply(check);
+        assertThat(state().getCompactRevision()).isEqualTo(restored + 2);
+    }
+
+    @Test
+    void retentionByRevisionsKeepsThatMany() {
+        var check = request().setAutoCompaction(Retention.newBuilder().setRevisions(2));
+        putKeys(0, "k", "k", "k", "k");
+        apply(check);
+        assertThat(state().getCompactRevision()).isEqualTo(3);
+
+        long restored = revisionAfterRestoreAt("2027-01-01T00:00:00Z");
+        putKeys(0, "k");
+        assertThat(apply(check).hasError()).isFalse();
+        assertThat(state().getCompactRevision()).isEqualTo(restored);
     }
 
     private long revisionAfterRestoreAt(String time) {

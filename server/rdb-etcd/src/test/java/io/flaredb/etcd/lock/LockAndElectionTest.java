@@ -23,6 +23,7 @@ import io.flaredb.etcd.proto.LockResponse;
 import io.flaredb.etcd.proto.ProclaimRequest;
 import io.flaredb.etcd.proto.ResignRequest;
 import io.flaredb.etcd.proto.UnlockRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
@@ -110,7 +111,8 @@ class LockAndElectionTest {
         StoreServer store = keySpace.cluster().store();
         var client =
                 new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
-        var binder = new CallBinder(new EventLoops(), store.responseBudget());
+        var binder =
+                new CallBinder(new EventLoops(), store.responseBudget(), EtcdRequestLimits.DEFAULT);
         var holder = result(lock(keySpace.channel(), "limit", 0x30));
         try (var watches =
                         new EtcdWatchDispatcher(

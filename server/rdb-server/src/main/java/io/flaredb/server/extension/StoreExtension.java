@@ -2,9 +2,11 @@ package io.flaredb.server.extension;
 
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.server.expiry.DeadlineSource;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.ServiceLoader;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The part of an extension that runs outside the state machine. Implementations are found with
@@ -26,6 +28,12 @@ public interface StoreExtension {
 
     /** Returns the deadlines that the store's expiry scheduler must track. */
     DeadlineSource deadlines(StorageEngine engine);
+
+    /**
+     * Returns a sentence for the health check about a namespace in a led region, or null. May
+     * block.
+     */
+    @Nullable String warning(StorageEngine engine, RegionPeer region, Namespace namespace);
 
     /**
      * Decodes and validates a request. Never blocks.

@@ -33,6 +33,7 @@ import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
+import io.flaredb.server.extension.ExtensionWarnings;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.RangeChangeCoordinator;
@@ -41,6 +42,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.Status;
@@ -73,13 +75,16 @@ public final class RegionService extends FlareRegionImplBase {
     private final RegionRouter router;
     private final ConfChangeCoordinator confChanges;
     private final RangeChangeCoordinator rangeChanges;
+    private final ExtensionWarnings warnings;
     private final SecureRandom random = new SecureRandom();
 
     public RegionService(
             RegionRouter router,
             ConfChangeCoordinator confChanges,
             MembershipVerifier verifier,
-            RangeChangeCoordinator rangeChanges) {
+            RangeChangeCoordinator rangeChanges,
+            StorageEngine engine) {
+        this.warnings = new ExtensionWarnings(engine);
         this.rangeChanges = rangeChanges;
         this.verifier = verifier;
         this.router = router;
@@ -208,8 +213,11 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 error -> CheckWritableResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    router.leader(request.getContext()).confirmWritable().join();
-                    return CheckWritableResponse.getDefaultInstance();
+                    RegionPeer region = router.leader(request.getContext());
+                    region.confirmWritable().join();
+                    return CheckWritableResponse.newBuilder()
+                            .addAllWarnings(warnings.of(region))
+                            .build();
                 });
     }
 

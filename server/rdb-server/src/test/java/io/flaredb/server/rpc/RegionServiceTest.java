@@ -56,7 +56,8 @@ class RegionServiceTest {
                             store.node().router(),
                             store.node().confChanges(),
                             store.node().membershipVerifier(),
-                            store.node().rangeChanges());
+                            store.node().rangeChanges(),
+                            store.node().engine());
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
@@ -83,7 +84,8 @@ class RegionServiceTest {
                             store.node().router(),
                             store.node().confChanges(),
                             store.node().membershipVerifier(),
-                            store.node().rangeChanges())
+                            store.node().rangeChanges(),
+                            store.node().engine())
                     .getHash(
                             GetHashRequest.newBuilder()
                                     .setContext(store.context())

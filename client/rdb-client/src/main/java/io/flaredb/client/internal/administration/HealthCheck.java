@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -39,6 +40,8 @@ final class HealthCheck {
 
     /** Why each probed region cannot serve writes, by region ID. Empty if it can. */
     private final Map<Long, String> probed = new ConcurrentHashMap<>();
+
+    private final Set<String> leaderWarnings = new ConcurrentSkipListSet<>();
 
     HealthCheck(Backend backend, Deadline deadline) {
         this.backend = backend;
@@ -109,7 +112,9 @@ final class HealthCheck {
         if (region == null) {
             return CompletableFuture.completedFuture(null);
         }
-        return failureOf(backend.checkWritable(region, lastStart.renewed()))
+        return failureOf(
+                        backend.checkWritable(region, lastStart.renewed())
+                                .thenAccept(leaderWarnings::addAll))
                 .thenComposeAsync(
                         failure -> {
                             probed.put(region.id(), failure);
@@ -176,6 +181,7 @@ final class HealthCheck {
                 warnings.add(name + " is under-replicated: " + region.problem());
             }
         }
+        warnings.addAll(leaderWarnings);
         return new ClusterHealth(true, stores, regions, problems, warnings);
     }
 

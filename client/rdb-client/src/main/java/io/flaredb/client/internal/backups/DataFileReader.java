@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class DataFileReader implements AutoCloseable {
     private static final int BUFFER_BYTES = 64 << 10;
-    private static final int MAX_RECORD_BYTES = 2 * SizeLimits.MAX_VALUE_BYTES;
+    private static final int MAX_RECORD_BYTES = SizeLimits.MAX_BATCH_BYTES;
 
     private final StoredBackup backup;
     private final CRC32C crc = new CRC32C();

@@ -127,7 +127,7 @@ public final class RegionAdmin {
                 .thenApply(MergeRegionResponse::getRegion);
     }
 
-    CompletableFuture<Void> checkWritable(Bytes key, Deadline deadline) {
+    CompletableFuture<List<String>> checkWritable(Bytes key, Deadline deadline) {
         return regions.sendByKey(
                         key,
                         RegionMethods.CHECK_WRITABLE,
@@ -138,7 +138,7 @@ public final class RegionAdmin {
                         (route, response) -> response,
                         (CheckWritableResponse response) -> response,
                         deadline)
-                .thenAccept(done -> {});
+                .thenApply(CheckWritableResponse::getWarningsList);
     }
 
     public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {

@@ -230,7 +230,7 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline) {
+    public CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline) {
         return admin.checkWritable(region.range().startInclusive(), deadline);
     }
 

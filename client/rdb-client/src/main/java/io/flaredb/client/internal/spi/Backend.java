@@ -75,8 +75,10 @@ public interface Backend extends AutoCloseable {
     /** Returns a sentence about each member of the placement driver that does not respond. */
     CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline);
 
-    /** Completes if the region could commit a write now. Writes nothing. */
-    CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline);
+    /**
+     * Completes with its leader's warnings if the region could commit a write now. Writes nothing.
+     */
+    CompletableFuture<List<String>> checkWritable(RegionInfo region, Deadline deadline);
 
     CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline);
 
