@@ -57,6 +57,7 @@ public final class EtcdServer implements AutoCloseable {
 
     private final StoreNode node;
     private final Namespace namespace;
+    private final KeySpaceClient keySpace;
     private final StreamTerminator terminator;
     private final EtcdWatchDispatcher watches;
     private final RecipeRunner recipes;
@@ -73,7 +74,7 @@ public final class EtcdServer implements AutoCloseable {
         TlsFiles tls = options.tls();
         node = store.node();
         namespace = namespaceOf(name);
-        KeySpaceClient keySpace = new KeySpaceClient(node, namespace, options.limits());
+        keySpace = new KeySpaceClient(node, namespace, options.limits());
         CallBinder binder =
                 new CallBinder(store.rpc().loops(), store.responseBudget(), options.limits());
         EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
@@ -167,6 +168,7 @@ public final class EtcdServer implements AutoCloseable {
                 .copy()
                 .completeOnTimeout(false, SPLIT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                 .join();
+        started.keySpace.currentHeader().join(); // a node without a replica has no other source
         started.server.becomeReady();
         return started;
     }

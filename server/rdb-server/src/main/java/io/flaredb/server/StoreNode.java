@@ -294,6 +294,7 @@ public final class StoreNode implements AutoCloseable {
             identity = joined;
         }
         policy.update(joined.clusterId(), registered.getPolicy());
+        services.load(joined.storeId(), () -> pd.stores(joined.clusterId()));
         client.bindTo(joined.clusterId());
         cluster = client;
         runtime =

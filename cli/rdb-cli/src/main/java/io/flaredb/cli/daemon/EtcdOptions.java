@@ -277,6 +277,7 @@ public final class EtcdOptions {
             parse().forEach((name, address) ->
                     started.servers()
                             .put(name, EtcdServer.start(store, name, address, optionsOf(name))));
+            store.node().services().withdrawPrevious();
             return started;
         } catch (RuntimeException | Error e) {
             started.close(closeStore);

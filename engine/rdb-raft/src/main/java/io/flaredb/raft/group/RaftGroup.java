@@ -340,6 +340,15 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     }
 
     /**
+     * Returns the term of the last known leader, or the stored term if none is known since the
+     * start.
+     */
+    public long term() {
+        long known = state.term();
+        return known != 0 ? known : savedTerm.getAsLong();
+    }
+
+    /**
      * Waits until this replica has applied every entry that was committed before the call. A
      * subsequent read from the storage engine is linearizable. A follower obtains the read index
      * from the leader.

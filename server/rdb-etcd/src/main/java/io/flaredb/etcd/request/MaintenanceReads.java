@@ -45,7 +45,6 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                                     .setDbSize(Math.max(MIN_SIZE_BYTES, sizeBytes))
                                     .setDbSizeInUse(Math.max(MIN_SIZE_BYTES, sizeBytes))
                                     .setLeader(leader == null ? 0 : leader.storeId())
-                                    .setRaftTerm(group.term())
                                     .setRaftIndex(appliedIndex)
                                     .setRaftAppliedIndex(appliedIndex);
                     for (var alarm : alarmsOf(state, region).getAlarmsList()) {

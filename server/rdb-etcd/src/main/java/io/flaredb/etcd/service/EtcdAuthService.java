@@ -87,11 +87,12 @@ public final class EtcdAuthService implements BindableService {
                     ? new EtcdException(e.getStatus())
                     : EtcdError.AUTH_FAILED.exception();
         }
-        return CompletableFuture.completedFuture(
-                AuthenticateResponse.newBuilder()
-                        .setHeader(keySpace.header(0))
-                        .setToken(token)
-                        .build());
+        return keySpace.currentHeader()
+                .thenApply(header ->
+                        AuthenticateResponse.newBuilder()
+                                .setHeader(header)
+                                .setToken(token)
+                                .build());
     }
 
     private CompletableFuture<AuthStatusResponse> status(

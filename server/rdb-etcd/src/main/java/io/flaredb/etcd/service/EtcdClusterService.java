@@ -1,19 +1,19 @@
 package io.flaredb.etcd.service;
 
 import io.flaredb.etcd.proto.ClusterGrpc;
-import io.flaredb.etcd.proto.Member;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.MemberListResponse;
 import io.flaredb.etcd.proto.ResponseHeader;
-import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.placement.ServiceDirectory.Offer;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Serves etcd's {@code Cluster} service. The members are the nodes that serve the key space,
@@ -59,37 +59,35 @@ public final class EtcdClusterService implements BindableService {
                         "use 'flaredb region add-peer', which promotes the new replica"));
     }
 
-    /**
-     * Patroni lists the members before it authenticates. With TLS, such a caller learns only the
-     * client URL of this node.
-     */
+    /** Needs neither credentials nor a quorum, because clients use it to find a working node. */
     private CompletableFuture<MemberListResponse> list(
             MemberListRequest request, RequestContext context) {
-        boolean isTrusted = !hasTls || context.caller().kind() != CallerIdentity.Kind.ANONYMOUS;
+        return store.node()
+                .services()
+                .refresh()
+                .orTimeout(KeySpaceClient.REFRESH_MILLIS, TimeUnit.MILLISECONDS)
+                .handle((_, _) -> store.node().services().offersOf(serviceName))
+                .thenCombine(keySpace.currentHeader(), this::responseOf);
+    }
+
+    private MemberListResponse responseOf(List<Offer> known, ResponseHeader header) {
         Map<Long, Offer> offers = new TreeMap<>();
-        if (isTrusted) {
-            store.node()
-                    .services()
-                    .offersOf(serviceName)
-                    .forEach(each -> offers.put(each.storeId(), each));
-        }
-        ResponseHeader header = keySpace.header(0);
+        known.forEach(each -> offers.put(each.storeId(), each));
         String ownUrl = store.node().services().ownUrls().get(serviceName);
         if (ownUrl != null) {
             long self = header.getMemberId();
             offers.put(self, new Offer(self, store.address().toString(), ownUrl));
         }
-        var response = MemberListResponse.newBuilder().setHeader(header);
+        var response =
+                MemberListResponse.newBuilder().setHeader(header.toBuilder().clearRevision());
         for (Offer offer : offers.values()) {
-            Member.Builder member =
-                    response.addMembersBuilder()
-                            .setID(offer.storeId())
-                            .setName("store-" + Long.toUnsignedString(offer.storeId()))
-                            .addClientURLs(offer.url());
-            if (isTrusted) {
-                member.addPeerURLs(urlOf(offer.storeAddress()));
-            }
+
+            response.addMembersBuilder()
+                    .setID(offer.storeId())
+                    .setName("store-" + Long.toUnsignedString(offer.storeId()))
+                    .addClientURLs(offer.url())
+                    .addPeerURLs(urlOf(offer.storeAddress()));
         }
-        return CompletableFuture.completedFuture(response.build());
+        return response.build();
     }
 }

@@ -73,6 +73,7 @@ public final class EtcdMaintenanceService implements BindableService {
                             response.getStatus().toBuilder()
                                     .setHeader(keySpace.header(response.getRevision()))
                                     .setVersion(ETCD_VERSION);
+                    status.setRaftTerm(status.getHeader().getRaftTerm());
                     if (status.getLeader() == 0) {
                         status.addErrors(
                                 String.valueOf(EtcdError.NO_LEADER.status().getDescription()));

@@ -12,6 +12,7 @@ import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.StateRequest;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.request.RequestTraits;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.RegionContext;
@@ -27,7 +28,9 @@ import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +43,10 @@ public final class KeySpaceClient {
     /** The context of a request that the node makes for itself. */
     public static final RequestContext AS_NODE = () -> CallerIdentity.NODE;
 
+    /** How long a method that needs no quorum waits for one. Patroni waits for at least 1 s. */
+    static final long REFRESH_MILLIS = 500;
+
+    private static final RequestContext REFRESH = asNode(Duration.ofSeconds(2));
     private static final KeySpaceRequest STATE =
             KeySpaceRequest.newBuilder().setState(StateRequest.getDefaultInstance()).build();
     private static final RegionContext ANY_REPLICA =
@@ -49,7 +56,13 @@ public final class KeySpaceClient {
     private final Namespace namespace;
     private final EtcdRequestLimits limits;
     private final ByteString prefix;
-    private final AtomicLong term = new AtomicLong(1);
+
+    /**
+     * The highest term of any response. Clients ignore 0, but reject a node whose term is too low.
+     */
+    private final AtomicLong term = new AtomicLong();
+
+    private final AtomicLong refreshedRevision = new AtomicLong();
 
     public KeySpaceClient(StoreNode node, Namespace namespace) {
         this(node, namespace, EtcdRequestLimits.DEFAULT);
@@ -85,7 +98,28 @@ public final class KeySpaceClient {
         return namespace;
     }
 
-    /** Returns the header of a response. Its member ID is the ID of this store. */
+    /**
+     * Returns the header for a method that sends no request of its own. If the leader does not
+     * respond soon, the header describes this store's replica, or else the last response. Never
+     * fails.
+     */
+    public CompletableFuture<ResponseHeader> currentHeader() {
+        return CompletableFuture.allOf(
+                        refreshWith(() -> readReplica(STATE, REFRESH)),
+                        refreshWith(() -> execute(STATE, REFRESH)))
+                .orTimeout(REFRESH_MILLIS, TimeUnit.MILLISECONDS)
+                .handle((_, _) -> header(refreshedRevision.get()));
+    }
+
+    private CompletableFuture<?> refreshWith(Supplier<CompletableFuture<KeySpaceResponse>> read) {
+        return Futures.started(read)
+                .thenAccept(response ->
+                        refreshedRevision.accumulateAndGet(response.getRevision(), Math::max));
+    }
+
+    /**
+     * Returns the header for a request that has just completed. Its member ID is this store's ID.
+     */
     public ResponseHeader header(long revision) {
         StoreIdentity identity = node.assignedIdentity();
         return ResponseHeader.newBuilder()

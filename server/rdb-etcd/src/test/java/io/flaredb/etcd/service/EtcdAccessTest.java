@@ -389,6 +389,19 @@ class EtcdAccessTest {
     }
 
     @Test
+    void authenticationHasTheCurrentRevisionAndTerm() {
+        var kv = KVGrpc.newBlockingStub(connect(false, ca.client("alice").channelCredentials()));
+        var written = kv.put(put("app/header", "1").build()).getHeader();
+
+        var header =
+                AuthGrpc.newBlockingStub(connect(true, ca.anonymous()))
+                        .authenticate(login("alice", admin.auth().createToken("alice").token()))
+                        .getHeader();
+
+        assertThat(header).isEqualTo(written.toBuilder().setMemberId(header.getMemberId()).build());
+    }
+
+    @Test
     void tokenFromOneNodeWorksOnAnotherUntilItIsRevoked() {
         IssuedToken issued = admin.auth().createToken("alice");
         var auth = AuthGrpc.newBlockingStub(withToken(connect(false, ca.anonymous()), "outdated"));
@@ -417,7 +430,7 @@ class EtcdAccessTest {
     }
 
     @Test
-    void callerWithoutAUserLearnsOnlyTheUrlOfItsNode() {
+    void callerWithoutAUserMayOnlyListTheMembers() {
         Channel anonymous = connect(true, ca.anonymous());
         Channel unknown = connect(true, ca.client("mallory").channelCredentials());
 
@@ -431,12 +444,9 @@ class EtcdAccessTest {
                             ClusterGrpc.newBlockingStub(channel)
                                     .memberList(MemberListRequest.getDefaultInstance())
                                     .getMembersList())
-                    .singleElement()
-                    .satisfies(member -> {
-                        assertThat(member.getClientURLsList())
-                                .containsExactly("https://" + forwarding.address());
-                        assertThat(member.getPeerURLsList()).isEmpty();
-                    });
+                    .flatMap(member -> member.getClientURLsList())
+                    .containsExactly(
+                            "https://" + space.address(), "https://" + forwarding.address());
         }
     }
 

@@ -195,7 +195,9 @@ final class RecoveryPlanner {
     private RegionRecovery recoveryOf(
             RegionRoute route, List<ReplicaState> replicas, @Nullable RegionRecovery abandoned) {
         long confVersion = confVersion(route.getRegion());
-        long term = route.getTerm();
+        // A rebuilt PD knows no terms, but each rebuild has raised its peer IDs by a million.
+        long term =
+                route.getTerm() == 0 && replicas.isEmpty() ? state.nextPeerId() : route.getTerm();
         if (abandoned != null) {
             confVersion = Math.max(confVersion, confVersion(abandoned.getRegion()));
             term = Math.max(term, abandoned.getTerm());

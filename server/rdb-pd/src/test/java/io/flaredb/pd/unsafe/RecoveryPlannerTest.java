@@ -78,6 +78,17 @@ final class RecoveryPlannerTest {
     }
 
     @Test
+    void termOfALostRegionExceedsThatOfAnEarlierRecoveryAfterAPdRebuild() {
+        reports.put(4L, List.of());
+        long earlier = plan(1L, 2L, 3L).getRegions(0).getTerm();
+        state = state.withRegion(RegionRoute.newBuilder().setRegion(REGION).build());
+        for (int i = 0; i < 100; i++) { // a rebuild skips many more
+            state = state.withPeerIdAllocated();
+        }
+        assertThat(plan(1L, 2L, 3L).getRegions(0).getTerm()).isGreaterThan(earlier);
+    }
+
+    @Test
     void keepsTheLogWithTheLatestTermRatherThanTheLongest() {
         report(replica(1, 6, 90).clearVoters().addAllVoters(peers(1, 2, 3, 4, 5)));
         report(replica(2, 9, 60).clearVoters().addAllVoters(peers(1, 2, 3, 4, 5)));

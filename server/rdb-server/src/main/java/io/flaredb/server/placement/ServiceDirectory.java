@@ -1,10 +1,15 @@
 package io.flaredb.server.placement;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStatus;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 
 /**
  * The URLs at which stores offer the services of extensions. A store reports its URLs in its
@@ -24,9 +29,52 @@ public final class ServiceDirectory {
     private final Map<String, String> ownUrls = new ConcurrentHashMap<>();
     private final Runnable triggerHeartbeat;
     private volatile List<StoreStatus> stores = List.of();
+    private volatile Supplier<List<StoreStatus>> source = List::of;
+
+    @GuardedBy("this")
+    private final Set<String> previousServices = new HashSet<>();
+
+    @GuardedBy("this")
+    private CompletableFuture<?> refresh = CompletableFuture.completedFuture(null);
 
     public ServiceDirectory(Runnable triggerHeartbeat) {
         this.triggerHeartbeat = triggerHeartbeat;
+    }
+
+    /**
+     * Reads the list of stores for the first time. The store keeps the URLs of its previous process
+     * until {@link #withdrawPrevious}, so that it remains listed while it restarts.
+     *
+     * @param pd asks the placement driver, and may block or throw
+     */
+    public void load(long storeId, Supplier<List<StoreStatus>> pd) {
+        update(pd.get());
+        source = pd;
+        stores.stream()
+                .filter(each -> each.getStore().getId() == storeId)
+                .forEach(self -> self.getStats().getServiceUrlsMap().forEach(this::keepPrevious));
+    }
+
+    private synchronized void keepPrevious(String service, String url) {
+        if (ownUrls.putIfAbsent(service, url) == null) {
+            previousServices.add(service);
+        }
+    }
+
+    /** Withdraws the services that only the store's previous process has published. */
+    public synchronized void withdrawPrevious() {
+        previousServices.forEach(ownUrls::remove);
+        previousServices.clear();
+    }
+
+    /** Reads the list of stores in the background. Concurrent callers share one request. */
+    public synchronized CompletableFuture<?> refresh() {
+        if (refresh.isDone()) {
+            refresh =
+                    CompletableFuture.runAsync(
+                            () -> update(source.get()), Thread::startVirtualThread);
+        }
+        return refresh.copy();
     }
 
     /**
@@ -35,6 +83,10 @@ public final class ServiceDirectory {
      * @throws IllegalArgumentException if the store has too many services
      */
     public synchronized void publish(String service, String url) {
+        previousServices.remove(service);
+        if (ownUrls.size() >= MAX_SERVICES) {
+            withdrawPrevious();
+        }
         if (ownUrls.size() >= MAX_SERVICES && !ownUrls.containsKey(service)) {
             throw new IllegalArgumentException(
                     "cannot serve %s; a store has at most %d additional ports"
@@ -55,8 +107,8 @@ public final class ServiceDirectory {
     }
 
     /**
-     * Returns the offers of a service as of the last heartbeat. They include stores that are down,
-     * but none that has been decommissioned, replaced or removed.
+     * Returns the offers of a service as of the last heartbeat or refresh. They include stores that
+     * are down, but none that has been decommissioned, replaced or removed.
      */
     public List<Offer> offersOf(String service) {
         return stores.stream()

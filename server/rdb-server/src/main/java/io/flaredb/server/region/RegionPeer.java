@@ -327,6 +327,12 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
                 : running.state();
     }
 
+    /** Returns {@link RaftGroup#term}, or 0 before the group has started. */
+    public long term() {
+        RaftGroup<ApplyResult> running = group;
+        return running == null ? 0 : running.term();
+    }
+
     /** Returns whether this replica is the leader, which serves writes and linearizable reads. */
     public boolean isLeader() {
         return state().role() == GroupState.Role.LEADER;

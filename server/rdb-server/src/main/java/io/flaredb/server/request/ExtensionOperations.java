@@ -121,22 +121,23 @@ final class ExtensionOperations {
     }
 
     private static KvOperation<ExtensionResponse> read(
-            KeyScope scope, int sizeBytes, ExtensionOperation.Query query) {
+            KeyScope.Anchored scope, int sizeBytes, ExtensionOperation.Query query) {
         Function<RegionPeer, @Nullable ByteString> fromMemory = query.fromMemory();
         return new KvOperation.Read<>(
                 scope,
                 sizeBytes,
-                fromMemory == null ? null : wrapping(fromMemory),
-                (region, progress) -> responseOf(query.read().apply(region, progress), region),
+                fromMemory == null ? null : wrapping(fromMemory, scope.firstKey()),
+                (region, progress) ->
+                        responseOf(query.read().apply(region, progress), scope.firstKey(), region),
                 Footprint.NONE,
                 query.delay());
     }
 
     private static Function<RegionPeer, @Nullable ExtensionResponse> wrapping(
-            Function<RegionPeer, @Nullable ByteString> fromMemory) {
+            Function<RegionPeer, @Nullable ByteString> fromMemory, Bytes prefix) {
         return region -> {
             ByteString payload = fromMemory.apply(region);
-            return payload == null ? null : responseOf(payload, region);
+            return payload == null ? null : responseOf(payload, prefix, region);
         };
     }
 
@@ -155,7 +156,7 @@ final class ExtensionOperations {
                         authorizer.audit(
                                 entry.operation(), caller, entry.arguments(), entry.result());
                     }
-                    return responseOf(response.apply(opaque), router.findLed(prefix));
+                    return responseOf(response.apply(opaque), prefix, router.findLed(prefix));
                 };
         if (update.isExpensive()) {
             return new KvOperation.Transact<>(
@@ -187,10 +188,18 @@ final class ExtensionOperations {
                 });
     }
 
-    private static ExtensionResponse responseOf(ByteString payload, @Nullable RegionPeer region) {
+    private static ExtensionResponse responseOf(
+            ByteString payload, Bytes prefix, @Nullable RegionPeer region) {
         return ExtensionResponse.newBuilder()
                 .setPayload(payload)
-                .setTerm(region == null ? 0 : region.state().term())
+                .setTerm(region == null ? 0 : termOf(prefix, region))
                 .build();
+    }
+
+    /**
+     * The term of a shared region is hidden, because the namespace's own region will start at 1.
+     */
+    private static long termOf(Bytes prefix, RegionPeer region) {
+        return region.range().startInclusive().equals(prefix) ? region.term() : 1;
     }
 }

@@ -79,6 +79,15 @@ final class EtcdCluster implements AutoCloseable {
         return leader;
     }
 
+    int indexOf(Node node) {
+        return nodes.nodes().indexOf(node);
+    }
+
+    void restartAll() {
+        nodes.nodes().forEach(Node::kill);
+        nodes.startAll();
+    }
+
     void restart(Node node) {
         nodes.start(node);
     }

@@ -6,6 +6,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
+import io.flaredb.etcd.proto.ClusterGrpc;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.Event;
@@ -16,13 +17,19 @@ import io.flaredb.etcd.proto.LeaseLeasesRequest;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
+import io.flaredb.etcd.proto.MaintenanceGrpc;
+import io.flaredb.etcd.proto.MemberListRequest;
+import io.flaredb.etcd.proto.MemberListResponse;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.ResponseHeader;
+import io.flaredb.etcd.proto.StatusRequest;
+import io.flaredb.etcd.proto.StatusResponse;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.Node;
 import io.grpc.CallOptions;
 import io.grpc.MethodDescriptor;
 import io.grpc.StatusRuntimeException;
@@ -36,6 +43,8 @@ import java.util.Objects;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -60,8 +69,8 @@ class EtcdDifferentialIT {
     private final List<OpenWatch> watches = new ArrayList<>();
     private final Map<String, Integer> outcomes = new TreeMap<>();
 
-    private EtcdEndpoint etcd;
-    private EtcdEndpoint flaredb;
+    @AutoClose private ClusterObserver etcd;
+    @AutoClose private ClusterObserver flaredb;
     private long revision = 1;
     private long compactRevision;
 
@@ -71,10 +80,10 @@ class EtcdDifferentialIT {
         System.out.println("etcd differential: seed=" + SEED);
         try (EtcdEndpoint reference = EtcdEndpoint.etcd(directory);
                 EtcdEndpoint tested = EtcdEndpoint.flaredb(directory)) {
-            etcd = reference;
-            flaredb = tested;
-            String version = etcd.awaitVersion();
-            flaredb.awaitVersion();
+            String version = reference.awaitVersion();
+            tested.awaitVersion();
+            etcd = new ClusterObserver(List.of(reference.address()));
+            flaredb = new ClusterObserver(List.of(tested.address()));
             for (int i = 0; i < REQUESTS; i++) {
                 step();
             }
@@ -88,6 +97,60 @@ class EtcdDifferentialIT {
                             + outcomes);
         }
         assertThat(outcomes).containsKeys("Txn", "Range", "event", "INVALID_ARGUMENT");
+    }
+
+    @Test
+    @Tag("ci")
+    @SuppressWarnings("SystemOut")
+    void threeNodesRespondLikeEtcdThroughRestarts(@TempDir Path directory) throws Exception {
+        System.out.println("etcd differential: seed=" + SEED);
+        try (ReferenceCluster reference = new ReferenceCluster(directory);
+                EtcdCluster tested = new EtcdCluster(directory)) {
+            requests.omitRevisionsInTransactions();
+            etcd = new ClusterObserver(reference.addresses());
+            flaredb = new ClusterObserver(tested.addresses());
+            compareMembers(List.of(0, 1, 2));
+
+            Node leader = tested.killLeader();
+            int lost = tested.indexOf(leader);
+            reference.kill(lost);
+            compareMembers(List.of((lost + 1) % 3, (lost + 2) % 3));
+
+            reference.start(lost);
+            tested.restart(leader);
+            compareMembers(List.of((lost + 1) % 3, lost, (lost + 2) % 3));
+
+            reference.restartAll();
+            tested.restartAll();
+            compareMembers(List.of(0, 1, 2));
+        }
+    }
+
+    /**
+     * Only the first FlareDB node has had a request in the current term when it lists the members.
+     */
+    private void compareMembers(List<Integer> running) throws Exception {
+        flaredb.select(running.getFirst());
+        flaredb.awaitLeader();
+        for (int member : running) {
+            etcd.select(member);
+            etcd.awaitLeader();
+            flaredb.select(member);
+            compare(ClusterGrpc.getMemberListMethod(), MemberListRequest.getDefaultInstance());
+        }
+        for (int member : running) {
+            etcd.select(member);
+            flaredb.select(member);
+            for (int i = 0; i < REQUESTS / 40; i++) {
+                etcd.awaitReplication(running);
+                flaredb.awaitReplication(running);
+                compare(MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance());
+                step();
+            }
+
+            openWatch();
+            finishWatches();
+        }
     }
 
     private void step() throws Exception {
@@ -165,13 +228,16 @@ class EtcdDifferentialIT {
     }
 
     private static <Q, R extends Message> Object call(
-            EtcdEndpoint server, MethodDescriptor<Q, R> method, Q request) {
+            ClusterObserver server, MethodDescriptor<Q, R> method, Q request) {
         try {
             return normalize(
+                    server,
                     ClientCalls.blockingUnaryCall(
                             server.channel(),
                             method,
-                            CallOptions.DEFAULT.withDeadlineAfter(FlareProcess.DEADLINE),
+                            CallOptions.DEFAULT
+                                    .withWaitForReady()
+                                    .withDeadlineAfter(FlareProcess.DEADLINE),
                             request));
         } catch (StatusRuntimeException e) {
             return String.valueOf(e.getMessage());
@@ -179,7 +245,7 @@ class EtcdDifferentialIT {
     }
 
     /** Removes the identity of the server, the elapsed time, and the order of Go's maps. */
-    private static Message normalize(Message response) {
+    private static Message normalize(ClusterObserver server, Message response) {
         Message.Builder normalized =
                 switch (response) {
                     case LeaseTimeToLiveResponse lease ->
@@ -192,10 +258,22 @@ class EtcdDifferentialIT {
                                                             ByteString
                                                                     .unsignedLexicographicalComparator())
                                                     .toList());
+                    case MemberListResponse list ->
+                            MemberListResponse.newBuilder()
+                                    .addAllMembers(server.normalize(list.getMembersList()));
+                    case StatusResponse status ->
+                            StatusResponse.newBuilder()
+                                    .setRaftTerm(
+                                            status.getRaftTerm()
+                                                    - status.getHeader().getRaftTerm());
                     default -> response.toBuilder();
                 };
         FieldDescriptor field = response.getDescriptorForType().findFieldByName("header");
-        long revision = ((ResponseHeader) response.getField(field)).getRevision();
+        var header = (ResponseHeader) response.getField(field);
+        if (!(response instanceof WatchResponse watch && watch.getCanceled())) { // it is read late
+            server.checkHeader(header);
+        }
+        long revision = header.getRevision();
         return normalized
                 .setField(field, ResponseHeader.newBuilder().setRevision(revision).build())
                 .build();
@@ -207,14 +285,14 @@ class EtcdDifferentialIT {
         }
         WatchCreateRequest request = requests.watch();
         OpenWatch watch = new OpenWatch(request, open(etcd, request), open(flaredb, request));
-        assertThat(normalize(next(watch.actual())))
+        assertThat(normalize(flaredb, next(watch.actual())))
                 .as("seed %d: %s", SEED, request)
-                .isEqualTo(normalize(next(watch.expected())));
+                .isEqualTo(normalize(etcd, next(watch.expected())));
         watches.add(watch);
     }
 
     private static BlockingClientCall<WatchRequest, WatchResponse> open(
-            EtcdEndpoint server, WatchCreateRequest request) throws Exception {
+            ClusterObserver server, WatchCreateRequest request) throws Exception {
         var call = WatchGrpc.newBlockingV2Stub(server.channel()).watch();
         call.write(WatchRequest.newBuilder().setCreateRequest(request).build());
         return call;
@@ -241,8 +319,8 @@ class EtcdDifferentialIT {
                     request.getFiltersList().contains(WatchCreateRequest.FilterType.NODELETE)
                             ? revision - 1
                             : revision;
-            List<Message> expected = readUntil(watch.expected(), last);
-            assertThat(readUntil(watch.actual(), last))
+            List<Message> expected = readUntil(etcd, watch.expected(), last);
+            assertThat(readUntil(flaredb, watch.actual(), last))
                     .as("seed %d, compacted at %d: %s", SEED, compactRevision, request)
                     .isEqualTo(expected);
             outcomes.merge("event", expected.size(), Integer::sum);
@@ -250,13 +328,14 @@ class EtcdDifferentialIT {
         watches.clear();
     }
 
-    private List<Message> readUntil(BlockingClientCall<?, WatchResponse> call, long last)
+    private List<Message> readUntil(
+            ClusterObserver server, BlockingClientCall<?, WatchResponse> call, long last)
             throws Exception {
         List<Message> received = new ArrayList<>();
         for (long reached = 0; reached < last; ) {
             WatchResponse response = next(call);
             if (response.getCanceled()) {
-                received.add(normalize(response));
+                received.add(normalize(server, response));
                 break;
             }
             for (Event event : response.getEventsList()) {

@@ -25,6 +25,8 @@ final class RandomRequests {
     private final RandomGenerator random;
     private final LongSupplier currentRevision;
 
+    private boolean omitsRevisionsInTransactions;
+
     RandomRequests(RandomGenerator random, LongSupplier currentRevision) {
         this.random = random;
         this.currentRevision = currentRevision;
@@ -101,6 +103,17 @@ final class RandomRequests {
     }
 
     /** etcd crashes if a put keeps the value or lease of a key that its transaction has deleted. */
+    /**
+     * If a range fails a transaction on one etcd member, the others skip the range and apply it.
+     */
+    void omitRevisionsInTransactions() {
+        omitsRevisionsInTransactions = true;
+    }
+
+    private RangeRequest nestedRange() {
+        return omitsRevisionsInTransactions ? range().toBuilder().clearRevision().build() : range();
+    }
+
     TxnRequest txn() {
         return txn(2, !oneIn(3));
     }
@@ -139,7 +152,7 @@ final class RandomRequests {
     private RequestOp.Builder operation(int depth, boolean mayDelete) {
         RequestOp.Builder operation = RequestOp.newBuilder();
         return switch (random.nextInt(depth > 0 ? 7 : 6)) {
-            case 0, 1 -> operation.setRequestRange(range());
+            case 0, 1 -> operation.setRequestRange(nestedRange());
             case 2, 3, 4 ->
                     operation.setRequestPut(
                             mayDelete
@@ -151,7 +164,7 @@ final class RandomRequests {
             case 5 ->
                     mayDelete
                             ? operation.setRequestDeleteRange(delete())
-                            : operation.setRequestRange(range());
+                            : operation.setRequestRange(nestedRange());
             default -> operation.setRequestTxn(txn(depth - 1, mayDelete));
         };
     }
