@@ -18,8 +18,10 @@ import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
 import java.util.Collection;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -35,15 +37,17 @@ final class HistoryQuery {
 
     private final StorageEngine engine;
     private final HistoryRequest request;
-    private final KeyRange range;
+    private final KeyRangeSet keys = new KeyRangeSet();
 
     HistoryQuery(StorageEngine engine, HistoryRequest request) {
         this.engine = engine;
         this.request = request;
-        this.range =
-                new KeyRange(
-                        Bytes.wrap(request.getStartKey().toByteArray()),
-                        Bytes.wrap(request.getEndKey().toByteArray()));
+        for (var span : request.getSpansList()) {
+            keys.add(
+                    new KeyRange(
+                            Bytes.wrap(span.getStart().toByteArray()),
+                            Bytes.wrap(span.getEnd().toByteArray())));
+        }
     }
 
     /** Nodes send the request for themselves, and check the permissions of their watchers. */
@@ -92,7 +96,12 @@ final class HistoryQuery {
         var from = new ChangePosition(request.getFromRevision(), request.getFromOrdinal());
         long firstRevision = MvccReader.firstWatchableRevision(state);
         if (from.revision() < firstRevision && !isUnswept(from.revision(), state)) {
-            return page.setCompacted(true).setNextRevision(firstRevision);
+            return page.setCompacted(true)
+                    .setNextRevision(firstRevision)
+                    .setReadableRevision(
+                            isUnswept(firstRevision, state)
+                                    ? state.getSweepRevision() + 1
+                                    : firstRevision);
         }
         ChangePosition until =
                 Comparators.min(
@@ -122,7 +131,8 @@ final class HistoryQuery {
                             return false;
                         }
                         scannedBytes += change.getKey().size() + change.getValue().size();
-                        if (range.contains(Bytes.wrap(change.getKey().toByteArray()))) {
+                        if (request.getSpansCount() == 0
+                                || keys.contains(Bytes.wrap(change.getKey().toByteArray()))) {
                             Event event = eventOf(change, reader, state);
                             page.addEvents(event).addOrdinals(change.getOrdinal());
                             remainingBytes -= event.getSerializedSize();
@@ -130,7 +140,25 @@ final class HistoryQuery {
                         return true;
                     }
                 });
+        if (page.getNextRevision() > from.revision()
+                && page.getNextOrdinal() > 0
+                && page.getCompleteIndex() == 0) {
+            dropLastRevision(page);
+        }
         return page;
+    }
+
+    private static void dropLastRevision(HistoryPage.Builder page) {
+        var kept =
+                page.getEventsList().stream()
+                        .takeWhile(event -> event.getKv().getModRevision() < page.getNextRevision())
+                        .toList();
+        var ordinals = List.copyOf(page.getOrdinalsList().subList(0, kept.size()));
+        page.clearNextOrdinal()
+                .clearEvents()
+                .addAllEvents(kept)
+                .clearOrdinals()
+                .addAllOrdinals(ordinals);
     }
 
     /**

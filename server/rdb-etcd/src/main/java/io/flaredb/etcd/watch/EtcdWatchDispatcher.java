@@ -1,10 +1,17 @@
 package io.flaredb.etcd.watch;
 
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.proto.Event;
+import io.flaredb.etcd.proto.HistoryPage;
+import io.flaredb.etcd.proto.HistoryRequest;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.watch.CatchUpReader;
+import io.flaredb.server.watch.SharedPage;
 import io.flaredb.server.watch.StreamScheduler;
 import io.flaredb.server.watch.WatchLoop;
 import io.flaredb.server.watch.WatchResources;
@@ -25,11 +32,10 @@ import org.jspecify.annotations.Nullable;
  * unsent events.
  *
  * <p>A {@link StreamScheduler} applies the budget, as for native watches. Incomplete revisions
- * count against it too. Public methods are thread-safe.
+ * count against it too, except for their part in the {@link LargeRevisionMemory}. Public methods
+ * are thread-safe.
  */
 public final class EtcdWatchDispatcher implements AutoCloseable {
-
-    private static final int MAX_CONCURRENT_READS = 4;
 
     private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(1);
@@ -46,15 +52,13 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
 
     private final SequencedSet<EtcdWatchStream> waitingForHistory = new LinkedHashSet<>();
 
-    private final SequencedSet<EtcdWatchStream> waitingForRead = new LinkedHashSet<>();
+    private final CatchUpReader<EtcdWatcher, ChangePosition, Event> catchUp;
+    private final LargeRevisionMemory largeRevisions;
 
     /** The streams that hold a part of a revision and its size, the oldest first. */
     private final SequencedMap<EtcdWatchStream, Long> assembling = new LinkedHashMap<>();
 
-    private final LargeRequestMemory.Reservation assembled =
-            LargeRequestMemory.OF_PROCESS.newReservation();
-
-    private int reads;
+    private long assembledBytes;
     private long intervalStartNanos = System.nanoTime();
 
     public EtcdWatchDispatcher(
@@ -63,6 +67,9 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.resources = resources;
         this.limits = limits;
         this.scheduler = new StreamScheduler<>(resources);
+        this.catchUp = new CatchUpReader<>(resources, this::load);
+        this.largeRevisions =
+                new LargeRevisionMemory(limits.maxRevisionBytes(), resources, this::schedule);
         this.history = new HistoryClient(keySpace, loop, this::onHistoryRead);
         this.feed = new HistoryFeed(history, limits, this::onHistoryRead);
     }
@@ -106,25 +113,32 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         return feed;
     }
 
+    CatchUpReader<EtcdWatcher, ChangePosition, Event> catchUp() {
+        return catchUp;
+    }
+
+    LargeRevisionMemory largeRevisions() {
+        return largeRevisions;
+    }
+
     private long runRound() {
         long now = System.nanoTime();
         scheduler.resetStalled(EtcdWatchStream::reset);
+        largeRevisions.resetStalled();
         if (now - intervalStartNanos >= limits.progressInterval().toNanos()) {
             intervalStartNanos = now;
             List.copyOf(streams).forEach(stream -> stream.run(stream::endInterval));
         }
         for (int i = 0; i < StreamScheduler.STREAMS_PER_ROUND; i++) {
-            if (reads < MAX_CONCURRENT_READS && !waitingForRead.isEmpty()) {
-                reads++;
-                waitingForRead.removeFirst().readPage(() -> reads--);
-                continue;
-            }
+
             EtcdWatchStream next = nextStream();
             if (next == null) {
+                catchUp.startNext();
                 return streams.isEmpty() ? Long.MAX_VALUE : TICK_NANOS;
             }
             next.run(next::serve);
         }
+        catchUp.startNext();
         return 0;
     }
 
@@ -136,7 +150,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     /** If incomplete revisions fill the budget, the oldest may exceed it to avoid a deadlock. */
     private @Nullable EtcdWatchStream exemptStream() {
         return !assembling.isEmpty()
-                        && resources.budget().usedBytes() - assembled.sizeBytes()
+                        && resources.budget().usedBytes() - assembledBytes
                                 < resources.limits().maxUnsentBytes()
                 ? assembling.firstEntry().getKey()
                 : null;
@@ -159,9 +173,48 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         }
     }
 
-    /** Calls {@link EtcdWatchStream#readPage} once the limit on concurrent reads allows it. */
-    void awaitRead(EtcdWatchStream stream) {
-        waitingForRead.add(stream);
+    private void load(CatchUpReader<EtcdWatcher, ChangePosition, Event>.Read read) {
+        ChangePosition from = read.first().backlog().from();
+        ChangePosition until = read.until();
+        var request =
+                HistoryRequest.newBuilder()
+                        .setFromRevision(from.revision())
+                        .setFromOrdinal(from.ordinal())
+                        .setUntilRevision(until.revision())
+                        .setUntilOrdinal(until.ordinal())
+                        .setPrevKv(
+                                read.watchers().stream()
+                                        .anyMatch(each ->
+                                                each.wantsPrevious() && !each.isLookingAhead()))
+                        .setMaxBytes(limits.pageBytes())
+                        .setVersionBase(read.first().versionBase());
+        for (KeyRange range : read.filter().ranges()) {
+            request.addSpansBuilder()
+                    .setStart(ByteStrings.toProto(range.startInclusive()))
+                    .setEnd(ByteStrings.toProto(range.endExclusive()));
+        }
+        history.page(request.build(), page -> onLoaded(read, page), read::fail);
+    }
+
+    private static void onLoaded(
+            CatchUpReader<EtcdWatcher, ChangePosition, Event>.Read read, HistoryPage page) {
+        if (!page.getCompacted()) {
+            var items = EventSlice.itemsOf(page);
+            read.complete(
+                    new SharedPage<>(
+                            items,
+                            EventSlice.nextOf(page),
+                            items.stream().mapToLong(EventSlice::memoryOfItem).sum()),
+                    _ -> true);
+            return;
+        }
+        read.fail();
+        for (EtcdWatcher watcher : read.watchers()) {
+            if (watcher.next().revision() < page.getReadableRevision()) {
+                watcher.stream()
+                        .run(() -> watcher.stream().onCompacted(watcher, page.getNextRevision()));
+            }
+        }
     }
 
     int pageBytes(EtcdWatchStream stream) {
@@ -186,15 +239,15 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         Long before =
                 sizeBytes == 0 ? assembling.remove(stream) : assembling.put(stream, sizeBytes);
         long growthBytes = sizeBytes - (before == null ? 0 : before);
-        assembled.add(growthBytes);
+        assembledBytes += growthBytes;
         resources.budget().reserve(growthBytes);
     }
 
     void remove(EtcdWatchStream stream) {
         scheduler.remove(stream);
-        for (var each : List.of(streams, waitingForHistory, waitingForRead)) {
-            each.remove(stream);
-        }
+        largeRevisions.release(stream);
+        streams.remove(stream);
+        waitingForHistory.remove(stream);
     }
 
     /** Releases the remaining watchers and stops the thread. Close the transports first. */

@@ -9,7 +9,8 @@ import java.time.Duration;
  *
  * @param pageBytes the size at which a page of history ends
  * @param cacheBytes the memory for the newest events
- * @param maxRevisionBytes the memory for one revision of a watcher that accepts no fragments
+ * @param maxRevisionBytes the memory for one revision of a watcher that has not asked for
+ *     fragments. A larger revision is fragmented anyway.
  * @param progressInterval how often an idle watcher with {@code progress_notify} is notified
  */
 public record EtcdWatchLimits(

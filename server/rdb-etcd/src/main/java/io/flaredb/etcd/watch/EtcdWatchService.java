@@ -119,6 +119,11 @@ public final class EtcdWatchService implements BindableService {
         }
 
         @Override
+        public void sendEncoded(WatchResponse response) {
+            send(response);
+        }
+
+        @Override
         public void fail(Status status) {
             call.onError(status.asRuntimeException());
         }

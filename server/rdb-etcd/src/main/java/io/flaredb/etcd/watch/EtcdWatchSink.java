@@ -1,5 +1,6 @@
 package io.flaredb.etcd.watch;
 
+import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.grpc.Status;
@@ -13,6 +14,11 @@ public interface EtcdWatchSink {
     boolean isReady();
 
     void send(WatchResponse response);
+
+    /** Sends a response whose events are already encoded, and are therefore unknown fields. */
+    default void sendEncoded(WatchResponse response) {
+        send(Payloads.parse(WatchResponse.parser(), response.toByteString()));
+    }
 
     /** Ends the stream after its unsent responses. */
     void fail(Status status);

@@ -1,23 +1,28 @@
 package io.flaredb.etcd.watch;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.Event;
-import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.watch.CatchUpReader;
 import io.flaredb.server.watch.WatchRejectedException;
 import io.grpc.Status;
 import java.util.ArrayDeque;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Objects;
 import java.util.Queue;
+import java.util.SequencedMap;
 import java.util.SequencedSet;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -47,6 +52,8 @@ public final class EtcdWatchStream {
 
     private final EtcdWatchDispatcher dispatcher;
     private final HistoryFeed feed;
+    private final CatchUpReader<EtcdWatcher, ChangePosition, Event> catchUp;
+    private final LargeRevisionMemory largeRevisions;
     private final EtcdWatchSink sink;
     private final Runnable wake;
     private final WatcherRegistry watchers;
@@ -56,22 +63,27 @@ public final class EtcdWatchStream {
     /** The watchers with pending events that have not been found missing from the cache. */
     private final SequencedSet<EtcdWatcher> current = new LinkedHashSet<>();
 
-    /** The watchers that must read the leader's history. */
-    private final SequencedSet<EtcdWatcher> behind = new LinkedHashSet<>();
+    /** The watchers that wait for a page of the leader's history. */
+    private final Set<EtcdWatcher> behind = new HashSet<>();
 
-    /** The watcher that owns the buffer, or waits for a page or for memory. */
+    /** The watchers that have received a page. They take turns with the current ones. */
+    private final SequencedSet<EtcdWatcher> loaded = new LinkedHashSet<>();
+
+    /** The watchers whose history is gone, and the compact revision to report. */
+    private final SequencedMap<EtcdWatcher, Long> compacted = new LinkedHashMap<>();
+
+    /** The watcher that owns the buffer, or waits for memory. */
     private @Nullable EtcdWatcher active;
 
-    /** How many current watchers are served before the next page is read. */
-    private int currentQuota;
-
-    private boolean reading;
+    private boolean prefersLoaded;
     private boolean progressRequested;
     private boolean released;
 
     EtcdWatchStream(EtcdWatchDispatcher dispatcher, CallerIdentity caller, EtcdWatchSink sink) {
         this.dispatcher = dispatcher;
         this.feed = dispatcher.feed();
+        this.catchUp = dispatcher.catchUp();
+        this.largeRevisions = dispatcher.largeRevisions();
         this.sink = sink;
         this.wake = dispatcher.loop().coalescing(this::schedule);
         this.watchers = new WatcherRegistry(dispatcher.resources().admission(), caller);
@@ -132,15 +144,23 @@ public final class EtcdWatchStream {
     void serve() {
         if (sink.isReady()) {
             dispatcher.scheduler().onSent(this);
-        } else if (dispatcher.scheduler().unsentBytes(this) >= BURST_BYTES
+            if (largeRevisions.isSending(this)) {
+                largeRevisions.release(this);
+            }
+        } else if (largeRevisions.isSending(this)
+                || dispatcher.scheduler().unsentBytes(this) >= BURST_BYTES
                 || dispatcher.resources().budget().isShort()) {
             return;
         }
         if (active == null) {
+            if (!compacted.isEmpty()) {
+                endCompacted(compacted.firstEntry().getKey(), compacted.firstEntry().getValue());
+                return;
+            }
             handleNextRequest();
             active = nextWatcher();
         }
-        if (active != null && !reading) {
+        if (active != null && !behind.contains(active) && !largeRevisions.isWaiting(this)) {
             advance(active);
         }
         sendRequestedProgress();
@@ -174,7 +194,7 @@ public final class EtcdWatchStream {
     private void create(WatchCreateRequest request, KeySpaceState state) {
         EtcdWatcher watcher;
         try {
-            watcher = watchers.create(request, state, this::onPending);
+            watcher = watchers.create(request, state, this);
         } catch (WatcherRegistry.InvalidWatchException e) {
             reject(state, String.valueOf(e.getMessage()));
             return;
@@ -222,6 +242,8 @@ public final class EtcdWatchStream {
                 && !released
                 && active == null
                 && current.isEmpty()
+                && loaded.isEmpty()
+                && compacted.isEmpty()
                 && behind.isEmpty()) {
             progressRequested = false;
             if (!watchers.all().isEmpty()) {
@@ -244,64 +266,78 @@ public final class EtcdWatchStream {
         }
     }
 
-    private void onPending(EtcdWatcher watcher) {
+    HistoryFeed feed() {
+        return feed;
+    }
+
+    /** Learns that an idle watcher has an event to deliver. */
+    void onPending(EtcdWatcher watcher) {
         if (!watcher.equals(active)) {
             current.add(watcher);
         }
         schedule();
     }
 
-    private @Nullable EtcdWatcher nextWatcher() {
-        while (!current.isEmpty() && (currentQuota > 0 || behind.isEmpty())) {
-            currentQuota = Math.max(0, currentQuota - 1);
-            EtcdWatcher watcher = current.removeFirst();
-            if (feed.hasCached(watcher)) {
-                return watcher;
-            }
-            behind.add(watcher);
+    /** A stream finishes one page before it gets the next, which keeps its watchers together. */
+    boolean acceptsPage(EtcdWatcher watcher) {
+        return loaded.isEmpty() || watcher.equals(active);
+    }
+
+    void onPageLoaded(EtcdWatcher watcher) {
+        behind.remove(watcher);
+        if (!watcher.equals(active)) {
+            loaded.add(watcher);
         }
-        currentQuota = current.size();
-        return behind.isEmpty() ? null : behind.removeFirst();
+        schedule();
+    }
+
+    /** The cancellation must not come between the fragments of another watcher. */
+    void onCompacted(EtcdWatcher watcher, long compactRevision) {
+        if (watcher.equals(active)) {
+            endCompacted(watcher, compactRevision);
+        } else {
+            catchUp.release(watcher);
+            compacted.put(watcher, compactRevision);
+            schedule();
+        }
+    }
+
+    private @Nullable EtcdWatcher nextWatcher() {
+        prefersLoaded = !prefersLoaded;
+        if (!loaded.isEmpty() && (prefersLoaded || current.isEmpty())) {
+            catchUp.wake();
+            return loaded.removeFirst();
+        }
+        return current.isEmpty() ? null : current.removeFirst();
     }
 
     private void advance(EtcdWatcher watcher) {
+        EventSlice slice = nextSlice(watcher);
+        if (slice != null) {
+            deliver(watcher, slice);
+            return;
+        }
+        catchUp.release(watcher);
+        catchUp.await(watcher);
+        behind.add(watcher);
+        if (buffer.isEmpty()) {
+            active = null;
+            schedule();
+        }
+    }
+
+    /** Returns null if the watcher needs another page. */
+    private @Nullable EventSlice nextSlice(EtcdWatcher watcher) {
         if (!watcher.hasPending()) { // the feed was in the middle of the buffer's revision
-            deliver(watcher, new EventSlice(List.of(), watcher.next()));
-        } else if (feed.hasCached(watcher)) {
-            deliver(watcher, feed.readCached(watcher, dispatcher.pageBytes(this)));
-        } else {
-            reading = true;
-            dispatcher.awaitRead(this);
+            return new EventSlice(List.of(), watcher.next());
         }
-    }
-
-    /** Reads the active watcher's next page from the leader. */
-    void readPage(Runnable onFinished) {
-        EtcdWatcher watcher = Objects.requireNonNull(active);
-        Runnable finish =
-                () -> {
-                    onFinished.run();
-                    reading = false;
-                    schedule();
-                };
-        dispatcher
-                .history()
-                .page(
-                        watcher.pageRequest(dispatcher.pageBytes(this)),
-                        page -> {
-                            finish.run();
-                            run(() -> onPage(watcher, page));
-                        },
-                        finish);
-    }
-
-    private void onPage(EtcdWatcher watcher, HistoryPage page) {
-        if (page.getCompacted()) {
-            endCompacted(watcher, page.getNextRevision());
-        } else {
-            deliver(watcher, watcher.sliceOf(page));
-            currentQuota = current.size();
+        var page = catchUp.pageOf(watcher);
+        if (page != null) {
+            return watcher.read(page, dispatcher.pageBytes(this));
         }
+        return feed.hasCached(watcher) && !watcher.isSparse()
+                ? feed.readCached(watcher, dispatcher.pageBytes(this))
+                : null;
     }
 
     private void deliver(EtcdWatcher watcher, EventSlice slice) {
@@ -316,36 +352,80 @@ public final class EtcdWatchStream {
             if (buffer.truncateAfter(complete)) { // other watchers are served before that revision
                 watcher.moveTo(ChangePosition.after(complete));
             }
-            sendFragments(watcher, complete);
-            sendEvents(watcher, buffer.takeAll(), complete, false);
+            sendBuffer(watcher, complete);
             active = null;
-            if (watcher.hasPending()) {
-                current.add(watcher);
-            }
-        } else {
+        } else if (watcher.acceptsFragments(buffer.firstRevision())) {
             sendFragments(watcher, buffer.firstRevision());
+        } else if (buffer.encodeIfLarge()) {
+            reserveLargeRevision(watcher);
+        }
+        var page = catchUp.pageOf(watcher);
+        boolean keepsPage =
+                page != null && watcher.hasPending() && watcher.next().isBefore(page.end());
+        if (!keepsPage) {
+            catchUp.release(watcher);
+        }
+        if (active == null && watcher.hasPending()) {
+            (page == null ? current : loaded).add(watcher);
         }
         dispatcher.setAssemblingBytes(this, buffer.memoryBytes());
-        long maxBytes = dispatcher.limits().maxRevisionBytes();
-        if (buffer.memoryBytes() > maxBytes && !watcher.acceptsFragments()) {
-            end(
-                    watcher,
-                    "flaredb: the events of revision %d exceed %d bytes; request fragments, or give the node a larger heap"
-                            .formatted(buffer.firstRevision(), maxBytes));
-        } else if (active != null && !watcher.hasPending()) {
+        if (active != null && !watcher.hasPending()) {
             dispatcher.awaitHistory(this);
         } else {
             schedule();
         }
     }
 
+    private void reserveLargeRevision(EtcdWatcher watcher) {
+
+        if (largeRevisions.isTooLarge(buffer.encodedBytes())) {
+            watcher.forceFragments(buffer.firstRevision());
+            discardRevision(watcher);
+            largeRevisions.release(this);
+        } else if (!largeRevisions.tryGrow(this, buffer.encodedBytes())) {
+            discardRevision(watcher);
+        }
+    }
+
+    /** Makes the watcher read the buffer's revision again. */
+    private void discardRevision(EtcdWatcher watcher) {
+        watcher.moveTo(ChangePosition.startOf(buffer.firstRevision()));
+        catchUp.release(watcher);
+        buffer.clear();
+    }
+
+    private void sendBuffer(EtcdWatcher watcher, long revision) {
+        if (buffer.encodedBytes() > 0) {
+            sendLargeRevision(watcher, revision);
+            return;
+        }
+        if (!buffer.isEmpty() && watcher.acceptsFragments(buffer.firstRevision())) {
+            sendFragments(watcher, revision);
+        }
+        sendEvents(watcher, buffer.takeAll(), revision, false);
+    }
+
+    private void sendLargeRevision(EtcdWatcher watcher, long revision) {
+        List<ByteString> events = buffer.takeAllEncoded();
+        var field = UnknownFieldSet.Field.newBuilder();
+        events.forEach(field::addLengthDelimited);
+        watcher.onEventsSent();
+        dispatcher.resources().metrics().events().increment(events.size());
+        largeRevisions.onSending(this);
+        sink.sendEncoded(
+                response(watcher.id(), revision)
+                        .setUnknownFields(
+                                UnknownFieldSet.newBuilder()
+                                        .addField(WatchResponse.EVENTS_FIELD_NUMBER, field.build())
+                                        .build())
+                        .build());
+    }
+
     private void sendFragments(EtcdWatcher watcher, long revision) {
-        if (watcher.acceptsFragments()) {
-            for (var events = buffer.takeFragment();
-                    !events.isEmpty();
-                    events = buffer.takeFragment()) {
-                sendEvents(watcher, events, revision, true);
-            }
+        for (var events = buffer.takeFragment();
+                !events.isEmpty();
+                events = buffer.takeFragment()) {
+            sendEvents(watcher, events, revision, true);
         }
     }
 
@@ -390,10 +470,15 @@ public final class EtcdWatchStream {
         watchers.remove(watcher);
         feed.remove(watcher);
         current.remove(watcher);
+        loaded.remove(watcher);
+        compacted.remove(watcher);
+        catchUp.release(watcher);
+        catchUp.wake();
         behind.remove(watcher);
         if (watcher.equals(active)) {
             active = null;
-            var _ = buffer.takeAll();
+            buffer.clear();
+            largeRevisions.release(this);
             dispatcher.setAssemblingBytes(this, 0);
         }
     }

@@ -4,19 +4,33 @@ import com.google.common.collect.Comparators;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.proto.Event;
-import io.flaredb.etcd.proto.HistoryPage;
-import io.flaredb.etcd.proto.HistoryRequest;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest.FilterType;
-import io.flaredb.rpc.ByteStrings;
-import java.util.function.Consumer;
+import io.flaredb.server.watch.CatchUpReader;
+import io.flaredb.server.watch.SharedPage;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One watch of a stream. It has no queue: all its undelivered events before the end of the feed lie
  * between two positions of the history.
  */
-final class EtcdWatcher {
+final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
+    /** A watcher stops searching the cache by itself after this many events of other keys. */
+    private static final int MAX_SKIPPED_EVENTS = 1_024;
+
+    /**
+     * The search for a watcher's last event in a revision that exceeds a page. Watchers search
+     * together, because a stream collects the events of only one watcher at a time.
+     *
+     * @param lastEventEnd the watcher has no event from this position to {@code reached}
+     */
+    private record Lookahead(ChangePosition lastEventEnd, ChangePosition reached) {}
+
     private final long id;
     private final KeyRange range;
     private final boolean wantsPuts;
@@ -25,23 +39,21 @@ final class EtcdWatcher {
     private final boolean wantsProgress;
     private final boolean acceptsFragments;
     private final KeySpaceState stateAtCreation;
-    private final Consumer<EtcdWatcher> onPending;
+    private final EtcdWatchStream stream;
 
     private ChangePosition next;
     private ChangePosition until = ChangePosition.startOf(0);
+    private ChangePosition sparseUntil = until;
+    private @Nullable Lookahead lookahead;
+    private long oversizedRevision;
     private int silentIntervals;
 
-    /**
-     * Creates a watcher.
-     *
-     * @param onPending called when an idle watcher gets an event to deliver
-     */
     EtcdWatcher(
             long id,
             KeyRange range,
             WatchCreateRequest request,
             KeySpaceState state,
-            Consumer<EtcdWatcher> onPending) {
+            EtcdWatchStream stream) {
         this.id = id;
         this.range = range;
         this.wantsPuts = !request.getFiltersList().contains(FilterType.NOPUT);
@@ -50,7 +62,7 @@ final class EtcdWatcher {
         this.wantsProgress = request.getProgressNotify();
         this.acceptsFragments = request.getFragment();
         this.stateAtCreation = state;
-        this.onPending = onPending;
+        this.stream = stream;
         this.next =
                 request.getStartRevision() <= 0
                         ? ChangePosition.after(state.getRevision())
@@ -69,8 +81,13 @@ final class EtcdWatcher {
         return wantsPrevious;
     }
 
-    boolean acceptsFragments() {
-        return acceptsFragments;
+    boolean acceptsFragments(long revision) {
+        return acceptsFragments || revision == oversizedRevision;
+    }
+
+    /** Fragments a revision that does not fit the memory. etcd's Go client joins any fragments. */
+    void forceFragments(long revision) {
+        oversizedRevision = revision;
     }
 
     ChangePosition next() {
@@ -87,6 +104,10 @@ final class EtcdWatcher {
 
     void moveTo(ChangePosition position) {
         next = position;
+        if (lookahead != null && !next.isBefore(lookahead.lastEventEnd())) {
+            next = Comparators.max(next, lookahead.reached());
+            lookahead = null;
+        }
     }
 
     /** Records that a part of the history may have events for this watcher. Parts must ascend. */
@@ -97,7 +118,7 @@ final class EtcdWatcher {
         }
         until = before;
         if (wasIdle && hasPending()) {
-            onPending.accept(this);
+            stream.onPending(this);
         }
     }
 
@@ -106,7 +127,7 @@ final class EtcdWatcher {
     }
 
     /** Removes the previous value unless the watcher wants it and could have read it. */
-    Event adapt(Event event) {
+    private Event adapt(Event event) {
         return event.hasPrevKv()
                         && (!wantsPrevious
                                 || event.getKv().getModRevision()
@@ -115,24 +136,102 @@ final class EtcdWatcher {
                 : event;
     }
 
-    HistoryRequest pageRequest(int maxBytes) {
-        return HistoryRequest.newBuilder()
-                .setFromRevision(next.revision())
-                .setFromOrdinal(next.ordinal())
-                .setUntilRevision(until.revision())
-                .setUntilOrdinal(until.ordinal())
-                .setStartKey(ByteStrings.toProto(range.startInclusive()))
-                .setEndKey(ByteStrings.toProto(range.endExclusive()))
-                .setPrevKv(wantsPrevious)
-                .setMaxBytes(maxBytes)
-                .setVersionBase(stateAtCreation.getVersionBase())
-                .build();
+    EtcdWatchStream stream() {
+        return stream;
     }
 
-    EventSlice sliceOf(HistoryPage page) {
-        return new EventSlice(
-                page.getEventsList().stream().filter(this::passesFilters).map(this::adapt).toList(),
-                EventSlice.nextOf(page));
+    long versionBase() {
+        return stateAtCreation.getVersionBase();
+    }
+
+    @Override
+    public Object history() {
+        return stream.feed();
+    }
+
+    @Override
+    public CatchUpReader.Backlog<ChangePosition> backlog() {
+        if (lookahead == null) {
+            return new CatchUpReader.Backlog<>(range, next, until);
+        }
+        return isLookingAhead()
+                ? new CatchUpReader.Backlog<>(
+                        range, lookahead.reached(), ChangePosition.after(next.revision()))
+                : new CatchUpReader.Backlog<>(range, next, lookahead.lastEventEnd());
+    }
+
+    @Override
+    public boolean acceptsPage() {
+        return stream.acceptsPage(this);
+    }
+
+    @Override
+    public void onPageLoaded() {
+        stream.onPageLoaded(this);
+    }
+
+    boolean isLookingAhead() {
+        return lookahead != null && lookahead.reached().revision() == next.revision();
+    }
+
+    /** Returns whether shared pages are cheaper than the cache. */
+    boolean isSparse() {
+        return lookahead != null || next.isBefore(sparseUntil);
+    }
+
+    /** Returns the next events in a page, or null if the watcher has only looked ahead in it. */
+    @Nullable EventSlice read(SharedPage<ChangePosition, Event> page, int maxBytes) {
+        var backlog = backlog();
+        ChangePosition end = Comparators.min(backlog.until(), page.end());
+        var candidates = page.candidates(range, backlog.from(), end);
+        boolean mayContinue =
+                lookahead == null
+                        && end.revision() == next.revision()
+                        && end.revision() < until.revision();
+        if (!mayContinue && !isLookingAhead()) {
+            return slice(candidates, end, maxBytes);
+        }
+        var own = candidates.stream().filter(this::matches).toList();
+        if (!own.isEmpty()) {
+            next = lookahead == null ? own.getFirst().position() : next;
+            lookahead = new Lookahead(own.getLast().position().next(), end);
+        } else if (lookahead != null) {
+            lookahead = new Lookahead(lookahead.lastEventEnd(), end);
+        } else {
+            next = end;
+        }
+        return null;
+    }
+
+    /**
+     * Returns the first own events among the items before a position, up to the one that reaches a
+     * size.
+     */
+    EventSlice slice(
+            Collection<SharedPage.Item<ChangePosition, Event>> items,
+            ChangePosition end,
+            int maxBytes) {
+        List<Event> events = new ArrayList<>();
+        long sizeBytes = 0;
+        int skipped = 0;
+        for (var item : items) {
+            if (matches(item)) {
+                if (sizeBytes >= maxBytes) {
+                    return new EventSlice(events, item.position());
+                }
+                events.add(adapt(item.event()));
+                sizeBytes += EventSlice.memoryOf(events.getLast());
+            } else if (++skipped > MAX_SKIPPED_EVENTS + SharedPage.SPARSE_RATIO * events.size()
+                    && !isSparse()) {
+                sparseUntil = until;
+                return new EventSlice(events, item.position());
+            }
+        }
+        return new EventSlice(events, end);
+    }
+
+    private boolean matches(SharedPage.Item<ChangePosition, Event> item) {
+        return range.contains(Objects.requireNonNull(item.key())) && passesFilters(item.event());
     }
 
     void onEventsSent() {

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.watch;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.WatchResponse;
@@ -11,13 +12,22 @@ final class EventBuffer {
     /** etcd fragments at 2 MiB. The difference is for the other fields of a response. */
     private static final int FRAGMENT_BYTES = (2 << 20) - 64;
 
+    private static final int MAX_DECODED_BYTES = 256 << 10;
+    private static final int ENCODED_OVERHEAD_BYTES = 48;
+
     private List<Event> events = new ArrayList<>();
     private long memoryBytes;
+
+    /** The events that precede {@link #events}. Encoded events need a fraction of the memory. */
+    private List<ByteString> encoded = new ArrayList<>();
+
+    private long encodedBytes;
 
     boolean isEmpty() {
         return events.isEmpty();
     }
 
+    /** Returns the size of the events that are not encoded. */
     long memoryBytes() {
         return memoryBytes;
     }
@@ -55,6 +65,39 @@ final class EventBuffer {
             }
         }
         return List.of();
+    }
+
+    long encodedBytes() {
+        return encodedBytes;
+    }
+
+    /** Encodes all events but the last if they are large. Returns whether they were. */
+    boolean encodeIfLarge() {
+        if (memoryBytes <= MAX_DECODED_BYTES || events.size() == 1) {
+            return false;
+        }
+        List<Event> all = takeAll();
+        add(List.of(all.removeLast()));
+        all.forEach(this::encode);
+        return true;
+    }
+
+    private void encode(Event event) {
+        encoded.add(event.toByteString());
+        encodedBytes += ENCODED_OVERHEAD_BYTES + (long) event.getSerializedSize();
+    }
+
+    List<ByteString> takeAllEncoded() {
+        events.forEach(this::encode);
+        List<ByteString> all = encoded;
+        clear();
+        return all;
+    }
+
+    void clear() {
+        var _ = takeAll();
+        encoded = new ArrayList<>();
+        encodedBytes = 0;
     }
 
     List<Event> takeAll() {

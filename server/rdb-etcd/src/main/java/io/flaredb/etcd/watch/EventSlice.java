@@ -1,8 +1,11 @@
 package io.flaredb.etcd.watch;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
+import io.flaredb.server.watch.SharedPage;
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -24,6 +27,24 @@ record EventSlice(List<Event> events, ChangePosition next) {
             sizeBytes += memoryOf(event);
         }
         return sizeBytes;
+    }
+
+    static List<SharedPage.Item<ChangePosition, Event>> itemsOf(HistoryPage page) {
+        List<SharedPage.Item<ChangePosition, Event>> items = new ArrayList<>();
+        for (int i = 0; i < page.getEventsCount(); i++) {
+            Event event = page.getEvents(i);
+            items.add(
+                    new SharedPage.Item<>(
+                            new ChangePosition(event.getKv().getModRevision(), page.getOrdinals(i)),
+                            Bytes.wrap(event.getKv().getKey().toByteArray()),
+                            event));
+        }
+        return items;
+    }
+
+    /** Includes the item's copy of the key. */
+    static long memoryOfItem(SharedPage.Item<ChangePosition, Event> item) {
+        return memoryOf(item.event()) + item.event().getKv().getKey().size();
     }
 
     static ChangePosition nextOf(HistoryPage page) {

@@ -1,16 +1,15 @@
 package io.flaredb.etcd.watch;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.HistoryRequest;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.server.watch.RangeIndex;
-import java.util.ArrayList;
+import io.flaredb.server.watch.SharedPage;
 import java.util.HashSet;
-import java.util.List;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 
@@ -19,14 +18,14 @@ import java.util.TreeMap;
  * watchers of each event, and caches the newest events for them.
  */
 final class HistoryFeed {
-    private record CachedEvent(Bytes key, Event event) {}
 
     private final HistoryClient client;
     private final EtcdWatchLimits limits;
     private final Runnable onAdvance;
     private final Set<EtcdWatcher> watchers = new HashSet<>();
     private final RangeIndex<EtcdWatcher> index = new RangeIndex<>();
-    private final NavigableMap<ChangePosition, CachedEvent> cache = new TreeMap<>();
+    private final NavigableMap<ChangePosition, SharedPage.Item<ChangePosition, Event>> cache =
+            new TreeMap<>();
 
     /** The cache has every event from this position to {@link #end}. */
     private ChangePosition cacheStart = ChangePosition.startOf(0);
@@ -114,10 +113,7 @@ final class HistoryFeed {
             watchers.forEach(watcher -> watcher.markPending(end, next));
             restartAt(next);
         }
-        for (int i = 0; i < page.getEventsCount(); i++) {
-            Event event = page.getEvents(i);
-            append(new ChangePosition(event.getKv().getModRevision(), page.getOrdinals(i)), event);
-        }
+        EventSlice.itemsOf(page).forEach(this::append);
         end = next;
         if (!withPrevious) {
             previousStart = next;
@@ -126,28 +122,23 @@ final class HistoryFeed {
         poll(page.getCompleteIndex());
     }
 
-    private void append(ChangePosition position, Event event) {
+    private void append(SharedPage.Item<ChangePosition, Event> cached) {
         while (cachedBytes > limits.cacheBytes()) {
             var oldest = cache.pollFirstEntry();
-            cachedBytes -= memoryOf(oldest.getValue());
+            cachedBytes -= EventSlice.memoryOfItem(oldest.getValue());
             cacheStart = oldest.getKey().next();
         }
-        CachedEvent cached =
-                new CachedEvent(Bytes.wrap(event.getKv().getKey().toByteArray()), event);
+        ChangePosition position = cached.position();
         cache.put(position, cached);
-        cachedBytes += memoryOf(cached);
+        cachedBytes += EventSlice.memoryOfItem(cached);
         ChangePosition following = position.next();
         index.forEachContaining(
-                cached.key(),
+                Objects.requireNonNull(cached.key()),
                 watcher -> {
-                    if (watcher.passesFilters(event)) {
+                    if (watcher.passesFilters(cached.event())) {
                         watcher.markPending(position, following);
                     }
                 });
-    }
-
-    private static long memoryOf(CachedEvent cached) {
-        return EventSlice.memoryOf(cached.event()) + cached.key().size();
     }
 
     /** Returns whether the cache has a watcher's pending events. */
@@ -158,18 +149,7 @@ final class HistoryFeed {
 
     /** Returns a watcher's next events from the cache, up to the one that reaches a size. */
     EventSlice readCached(EtcdWatcher watcher, int maxBytes) {
-        List<Event> events = new ArrayList<>();
-        long sizeBytes = 0;
-        for (var entry : cache.subMap(watcher.next(), watcher.until()).entrySet()) {
-            CachedEvent cached = entry.getValue();
-            if (watcher.range().contains(cached.key()) && watcher.passesFilters(cached.event())) {
-                if (sizeBytes >= maxBytes) {
-                    return new EventSlice(events, entry.getKey());
-                }
-                events.add(watcher.adapt(cached.event()));
-                sizeBytes += EventSlice.memoryOf(events.getLast());
-            }
-        }
-        return new EventSlice(events, watcher.until());
+        return watcher.slice(
+                cache.subMap(watcher.next(), watcher.until()).values(), watcher.until(), maxBytes);
     }
 }

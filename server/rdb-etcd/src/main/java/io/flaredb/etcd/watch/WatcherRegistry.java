@@ -12,7 +12,6 @@ import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.SequencedSet;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Admits the watchers of one stream, and assigns their IDs as etcd does. */
@@ -48,8 +47,7 @@ final class WatcherRegistry {
      * @throws WatchRejectedException if a permission or a limit does not allow it
      * @throws InvalidWatchException if the range is empty or the ID is in use
      */
-    EtcdWatcher create(
-            WatchCreateRequest request, KeySpaceState state, Consumer<EtcdWatcher> onPending) {
+    EtcdWatcher create(WatchCreateRequest request, KeySpaceState state, EtcdWatchStream stream) {
         KeyRange range =
                 KeySpaceLayout.rangeOf(
                         request.getKey().isEmpty() ? KeySpaceLayout.ZERO_BYTE : request.getKey(),
@@ -63,7 +61,7 @@ final class WatcherRegistry {
         }
         admission.acquire(caller, range);
         long id = request.getWatchId() != 0 ? request.getWatchId() : assignId();
-        EtcdWatcher watcher = new EtcdWatcher(id, range, request, state, onPending);
+        EtcdWatcher watcher = new EtcdWatcher(id, range, request, state, stream);
         byId.put(id, watcher);
         return watcher;
     }

@@ -43,6 +43,7 @@ import io.flaredb.server.StoreServer;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.watch.WatchAdmission;
 import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.server.watch.WatchMetrics;
 import io.flaredb.server.watch.WatchResources;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
@@ -53,6 +54,7 @@ import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.stub.BlockingClientCall;
 import io.grpc.stub.MetadataUtils;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -66,12 +68,16 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The tests share a key space, in which each uses its own prefix. */
 class EtcdWatchTest {
@@ -83,6 +89,7 @@ class EtcdWatchTest {
 
     private final String prefix = UUID.randomUUID() + "/";
     private final ResponseMemoryBudget budget = new ResponseMemoryBudget(10_000);
+    private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
     private final List<EtcdWatchDispatcher> dispatchers = new ArrayList<>();
 
     @BeforeAll
@@ -244,7 +251,7 @@ class EtcdWatchTest {
     }
 
     @Test
-    void fragmentsALargeRevisionOrCancelsTheWatcherThatCannotHoldIt() {
+    void fragmentsARevisionOnRequestOrIfItExceedsTheMemory() {
         for (int i = 0; i < 7; i++) {
             write("k" + i, "v".repeat(600_000));
         }
@@ -264,12 +271,125 @@ class EtcdWatchTest {
                                                 + each.getEventsCount()
                                                 + (each.getFragment() ? "+" : "")))
                 .containsSequence("0:3+", "0:3+", "0:1")
+                .containsSequence("1:3+", "1:3+", "1:1")
                 .contains("2:7");
-        assertThat(responses)
-                .filteredOn(each -> each.getWatchId() == 1)
-                .singleElement()
-                .satisfies(each ->
-                        assertThat(each.getCancelReason()).contains("exceed 1048576 bytes"));
+    }
+
+    @Test
+    void largeRevisionArrivesWholeWhileAnotherClientDoesNotReadIt() {
+        for (int i = 0; i < 7; i++) {
+            write("k" + i, "v".repeat(600_000));
+        }
+        EtcdWatchDispatcher dispatcher =
+                dispatcher(new EtcdWatchLimits(100, 1_000, 5 << 20, Duration.ofHours(1)));
+        List<Client> clients = Stream.generate(() -> new Client(dispatcher)).limit(4).toList();
+        clients.getFirst().stallsAfterEvents = true;
+        clients.forEach(client -> client.watch(all().setPrevKv(true)));
+
+        keySpace.kv().deleteRange(delete(prefix, prefix + "~").build());
+
+        assertThat(clients).allMatch(client -> client.next().getEventsCount() == 7);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 200})
+    void resumingWatchersShareTheirReads(int streams) {
+        long start = write("start", "");
+        for (int i = 0; i < 200; i += 10) {
+            writeAll(IntStream.range(i, i + 10));
+        }
+        keySpace.kv().deleteRange(delete(prefix, prefix + "~").build()); // spans several pages
+        EtcdWatchDispatcher dispatcher =
+                dispatcher(
+                        new EtcdWatchLimits(2_000, 1_000, 1 << 20, Duration.ofHours(1)),
+                        Duration.ofHours(1),
+                        1_000);
+        var reads = dispatcher.resources().metrics().historyReads();
+        List<Client> clients =
+                Stream.generate(() -> new Client(dispatcher)).limit(streams).toList();
+
+        dispatcher
+                .loop()
+                .execute(() -> {
+                    for (int i = 0; i < 200; i++) {
+                        clients.get(i % streams)
+                                .stream
+                                .onRequest(
+                                        create(
+                                                WatchCreateRequest.newBuilder()
+                                                        .setKey(copyFromUtf8(prefix + keyOf(i)))
+                                                        .setStartRevision(start + i / 20)
+                                                        .setPrevKv(i % 2 == 0)));
+                    }
+                });
+
+        clients.forEach(Client::next);
+        var responses = clients.stream().map(Client::untilProgress).toList();
+        for (int i = 0; i < 200; i++) {
+            assertThat(eventsOf(responses.get(i % streams), i / streams))
+                    .containsExactly(
+                            keyOf(i) + "=v", "-" + keyOf(i) + (i % 2 == 0 ? " was v" : ""));
+        }
+        assertThat(reads.count()).isLessThan(150);
+    }
+
+    @Test
+    void watchersOfRandomRangesAndRevisionsReceiveExactlyTheirEvents() {
+        long seed = Long.getLong("seed", System.nanoTime());
+        System.out.println("seed " + seed);
+        Random random = new Random(seed);
+        EtcdWatchDispatcher dispatcher =
+                dispatcher(
+                        new EtcdWatchLimits(
+                                500 << random.nextInt(6),
+                                1L << random.nextInt(10, 30),
+                                1 << 20,
+                                Duration.ofHours(1)));
+        List<Client> clients = Stream.generate(() -> new Client(dispatcher)).limit(3).toList();
+        long start = write("start", "") + 1;
+        List<int[]> revisions = new ArrayList<>();
+        record Watched(int first, int end, int skipped) {}
+        List<Watched> watched = new ArrayList<>();
+        for (int i = 0; i < 45; i++) {
+            revisions.add(random.ints(random.nextInt(1, 128), 0, 900).distinct().toArray());
+            writeAll(IntStream.of(revisions.getLast()));
+            int first = random.nextInt(900);
+            var next = new Watched(first, first + (1 << random.nextInt(7)), random.nextInt(i + 1));
+            watched.add(next);
+            clients.get(i % 3)
+                    .stream
+                    .onRequest(
+                            create(
+                                    WatchCreateRequest.newBuilder()
+                                            .setKey(copyFromUtf8(prefix + keyOf(first)))
+                                            .setRangeEnd(copyFromUtf8(prefix + keyOf(next.end)))
+                                            .setStartRevision(start + next.skipped)));
+            clients.get(random.nextInt(3)).setReady(random.nextBoolean());
+        }
+
+        clients.forEach(client -> client.setReady(true));
+        var responses = clients.stream().map(Client::untilProgress).toList();
+        for (int i = 0; i < watched.size(); i++) {
+            Watched each = watched.get(i);
+            assertThat(eventsOf(responses.get(i % 3), i / 3))
+                    .isEqualTo(
+                            revisions.stream()
+                                    .skip(each.skipped)
+                                    .flatMapToInt(IntStream::of)
+                                    .filter(key -> key >= each.first && key < each.end)
+                                    .mapToObj(key -> keyOf(key) + "=v")
+                                    .toList());
+        }
+    }
+
+    private static String keyOf(int number) {
+        return "%03d".formatted(number);
+    }
+
+    private void writeAll(IntStream keys) {
+        var txn = TxnRequest.newBuilder();
+        keys.forEach(key -> txn.addSuccessBuilder().setRequestPut(put(prefix + keyOf(key), "v")));
+        keySpace.kv().txn(txn.build());
     }
 
     @Test
@@ -462,7 +582,11 @@ class EtcdWatchTest {
                                         store.options().environment().accessControl(), shared),
                                 shared,
                                 budget,
-                                store.node().watches().resources().metrics()),
+                                new WatchMetrics(
+                                        meters.counter("events"),
+                                        meters.counter("resyncs"),
+                                        meters.counter("resets"),
+                                        meters.counter("reads"))),
                         limits));
         return dispatchers.getLast();
     }
@@ -518,6 +642,7 @@ class EtcdWatchTest {
         final BlockingQueue<WatchResponse> responses = new LinkedBlockingQueue<>();
         final CompletableFuture<Status> ended = new CompletableFuture<>();
         final EtcdWatchStream stream;
+        volatile boolean stallsAfterEvents;
         private volatile boolean ready = true;
 
         Client(EtcdWatchDispatcher dispatcher) {
@@ -567,6 +692,9 @@ class EtcdWatchTest {
 
         @Override
         public void send(WatchResponse response) {
+            if (stallsAfterEvents && response.getEventsCount() > 0) {
+                ready = false;
+            }
             responses.add(response);
         }
 

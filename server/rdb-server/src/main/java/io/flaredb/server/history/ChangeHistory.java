@@ -11,6 +11,7 @@ import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.ApplyState;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,6 +34,8 @@ public final class ChangeHistory implements ApplyObserver {
                     HistoryPosition.afterEntry(state.historyIndex()));
         }
     }
+
+    private static final int CACHED_PAGE_EVENTS = 8_192;
 
     private final ReplicaStorage storage;
     private final RegionId region;
@@ -196,19 +199,42 @@ public final class ChangeHistory implements ApplyObserver {
     }
 
     /**
+     * Like {@link #readStored}, but prefers the cache, which may have changes that the disk has
+     * not.
+     */
+    public @Nullable HistoryPage read(
+            KeyRange range,
+            Predicate<Bytes> keys,
+            HistoryPosition from,
+            HistoryPosition until,
+            int maxBytes) {
+        List<HistoryEvent> cached = cache.read(from, until, CACHED_PAGE_EVENTS);
+        if (cached == null) {
+            return readStored(range, keys, from, until, maxBytes);
+        }
+        HistoryPosition end = cached.size() < CACHED_PAGE_EVENTS ? until : cached.getLast().after();
+        return HistoryPage.collect(cached.iterator(), keys, from, end, maxBytes, (_, _) -> false);
+    }
+
+    /**
      * Reads the first changes of a range between two positions from disk.
      *
+     * @param keys selects the keys of the range, and any others that the page should have
      * @param until must not be after the head
      * @param maxBytes the maximum size of the page. Its first event may be larger
      * @return null if some of the changes may be gone
      * @throws io.flaredb.storage.StorageException if the history is unreadable or corrupt
      */
-    public @Nullable HistoryPage readStored(
-            KeyRange range, HistoryPosition from, HistoryPosition until, int maxBytes) {
+    @Nullable HistoryPage readStored(
+            KeyRange range,
+            Predicate<Bytes> keys,
+            HistoryPosition from,
+            HistoryPosition until,
+            int maxBytes) {
         Segment segment = locate(range, from, until);
         return segment == null
                 ? null
-                : segment.history().read(range, from, segment.until(), maxBytes);
+                : segment.history().read(range, keys, from, segment.until(), maxBytes);
     }
 
     StoredHistory stored() {

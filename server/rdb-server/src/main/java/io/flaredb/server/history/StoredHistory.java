@@ -13,12 +13,12 @@ import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.IntToLongFunction;
+import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -41,9 +41,6 @@ final class StoredHistory {
 
     /** A record ends at this size, because a reader decodes all of it. */
     private static final int RECORD_BYTES = 32 << 10;
-
-    /** Bounds the time for which a read occupies its thread. */
-    private static final long SCAN_BYTES = 1 << 20;
 
     /** Bounds the time for which a trim delays other regions and a shutdown. */
     private static final long TRIM_BYTES = 64 << 20;
@@ -180,11 +177,22 @@ final class StoredHistory {
 
     /** See {@link ChangeHistory#readStored}. */
     @Nullable HistoryPage read(
-            KeyRange range, HistoryPosition from, HistoryPosition until, int maxBytes) {
+            KeyRange range,
+            Predicate<Bytes> selected,
+            HistoryPosition from,
+            HistoryPosition until,
+            int maxBytes) {
         HistoryPage page =
                 scan(
                         keysAfter(Comparators.max(from, start())),
-                        records -> collect(records, range, from, until, maxBytes));
+                        records ->
+                                HistoryPage.collect(
+                                        eventsOf(records),
+                                        selected,
+                                        from,
+                                        until,
+                                        maxBytes,
+                                        this::hasGap));
         if (retired) {
             throw new BlockedException(); // the watcher retries
         }
@@ -192,36 +200,8 @@ final class StoredHistory {
         return hasGap(range, from) || storage.generation(region) != generation ? null : page;
     }
 
-    private static HistoryPage collect(
-            Iterator<HistoryRecord> records,
-            KeyRange range,
-            HistoryPosition from,
-            HistoryPosition until,
-            int maxBytes) {
-        List<HistoryEvent> events = new ArrayList<>();
-        long bytes = 0;
-        long scannedBytes = 0;
-        while (records.hasNext()) {
-            HistoryRecord record = records.next();
-            for (HistoryEvent event : record.events()) {
-                if (!event.before().isBefore(until)) {
-                    return new HistoryPage(events, until, bytes);
-                }
-                if (event.before().isBefore(from) || !event.affects(range)) {
-                    continue;
-                }
-                if (!events.isEmpty() && bytes + event.sizeBytes() > maxBytes) {
-                    return new HistoryPage(events, event.before(), bytes);
-                }
-                events.add(event);
-                bytes += event.sizeBytes();
-            }
-            scannedBytes += record.sizeBytes();
-            if (scannedBytes >= SCAN_BYTES || bytes >= maxBytes) {
-                return new HistoryPage(events, record.end(), bytes);
-            }
-        }
-        return new HistoryPage(events, until, bytes);
+    private static Iterator<HistoryEvent> eventsOf(Iterator<HistoryRecord> records) {
+        return Iterators.concat(Iterators.transform(records, each -> each.events().iterator()));
     }
 
     /** Returns false if no record is older than a time. Never blocks. */

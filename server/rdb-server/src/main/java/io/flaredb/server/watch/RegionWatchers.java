@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * thread.
  */
 final class RegionWatchers {
-    private static final int READ_BATCH = 1_024;
+    static final int READ_BATCH = 1_024;
 
     private record Waiter(HistoryPosition position, Runnable action) {}
 

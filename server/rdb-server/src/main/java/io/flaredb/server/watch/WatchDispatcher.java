@@ -6,6 +6,9 @@ import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.history.HistoryEvent;
+import io.flaredb.server.history.HistoryPage;
+import io.flaredb.server.history.HistoryPosition;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -18,7 +21,7 @@ import java.util.Objects;
 import java.util.SequencedSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
+import java.util.function.BiPredicate;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -32,7 +35,7 @@ final class WatchDispatcher {
     private static final int RESPONSE_BYTES = 256 * 1024;
 
     private static final int MAX_CONCURRENT_SCANS = 4;
-    private static final int MAX_CONCURRENT_LOADS = 2;
+    private static final int HISTORY_PAGE_BYTES = 1 << 20;
 
     private static final long MAX_TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
@@ -68,10 +71,10 @@ final class WatchDispatcher {
     private final SequencedSet<Stream> streams = new LinkedHashSet<>();
 
     private final SequencedSet<Stream> waitingForScan = new LinkedHashSet<>();
-    private final SequencedSet<Stream> waitingForLoad = new LinkedHashSet<>();
+    private final CatchUpReader<Stream, HistoryPosition, HistoryEvent> catchUp;
 
     private int scans;
-    private int loads;
+
     private long lastTickNanos = System.nanoTime();
 
     private boolean closing;
@@ -83,6 +86,7 @@ final class WatchDispatcher {
         this.metrics = resources.metrics();
         this.budget = resources.budget();
         this.scheduler = new StreamScheduler<>(resources);
+        this.catchUp = new CatchUpReader<>(resources, this::load);
     }
 
     /**
@@ -111,6 +115,7 @@ final class WatchDispatcher {
         for (int i = 0; i < StreamScheduler.STREAMS_PER_ROUND; i++) {
             Stream next = nextStream();
             if (next == null) {
+                catchUp.startNext();
                 regions.values().forEach(RegionWatchers::clearEncoded);
                 if (closing && streams.isEmpty()) {
                     drained.complete(null);
@@ -119,7 +124,46 @@ final class WatchDispatcher {
             }
             next.run(next::serve);
         }
+        catchUp.startNext();
         return 0;
+    }
+
+    private void load(CatchUpReader<Stream, HistoryPosition, HistoryEvent>.Read read) {
+        var first = read.first().backlog();
+        var _ =
+                pages.read(
+                                read.first().history().peer(),
+                                new CatchUpReader.Backlog<>(
+                                        first.range(), first.from(), read.until()),
+                                read.filter(),
+                                HISTORY_PAGE_BYTES)
+                        .whenCompleteAsync(
+                                (page, error) -> {
+                                    if (error == null && page.isPresent()) {
+                                        read.complete(
+                                                share(page.get()),
+                                                each ->
+                                                        each.equals(read.first())
+                                                                || !each.hasGap(
+                                                                        page.get().hasGap()));
+                                    } else {
+                                        read.fail();
+                                        read.watchers()
+                                                .forEach(each ->
+                                                        each.onLoadFailed(
+                                                                error, each.equals(read.first())));
+                                    }
+                                },
+                                loop);
+    }
+
+    private static SharedPage<HistoryPosition, HistoryEvent> share(HistoryPage page) {
+        return new SharedPage<>(
+                page.events().stream()
+                        .map(event -> new SharedPage.Item<>(event.before(), event.key(), event))
+                        .toList(),
+                page.end(),
+                page.sizeBytes());
     }
 
     private @Nullable Stream nextStream() {
@@ -127,9 +171,7 @@ final class WatchDispatcher {
         if (!waitingForScan.isEmpty() && canScan()) {
             return waitingForScan.removeFirst();
         }
-        if (!waitingForLoad.isEmpty() && loads < MAX_CONCURRENT_LOADS) {
-            return waitingForLoad.removeFirst();
-        }
+
         return scheduler.next();
     }
 
@@ -218,7 +260,7 @@ final class WatchDispatcher {
     }
 
     /** The flow control and the life cycle of one watch. */
-    private final class Stream implements WatchStream {
+    private final class Stream implements WatchStream, CatchUpReader.Subscriber<HistoryPosition> {
         private final Subscription subscription;
         private final WatchSink sink;
         private final Runnable wake = loop.coalescing(this::schedule);
@@ -331,10 +373,17 @@ final class WatchDispatcher {
             boolean mustRespond = !confirmed || progressDue;
             if (confirmed && current.hasWork()) {
                 boolean wasScanning = current.isScanning();
+                var loaded = catchUp.pageOf(this);
                 // A page must not wait for memory, because it may be holding that memory itself.
                 boolean advanced =
                         current.read(
-                                response, responseBytes(), budget.hasCapacity() || pageBytes > 0);
+                                response,
+                                loaded,
+                                responseBytes(),
+                                budget.hasCapacity() || pageBytes > 0);
+                if (loaded != null && !current.hasChangesBefore(loaded.end())) {
+                    catchUp.release(this);
+                }
                 setPageBytes(current.pageBytes());
                 if (advanced) {
                     scheduler.schedule(this);
@@ -350,7 +399,7 @@ final class WatchDispatcher {
             } else if (current.needsPage()) {
                 scan(current);
             } else if (current.needsBacklog()) {
-                load(current);
+                catchUp.await(this);
             }
             if (mustRespond || response.getEventsCount() > 0) {
                 send(response.setPosition(current.progress()).build());
@@ -378,44 +427,57 @@ final class WatchDispatcher {
                 return;
             }
             scans++;
-            whenRead(
-                    pages.read(current.region().peer(), current.beginScan(), responseBytes()),
-                    () -> scans--,
-                    current::onPage);
-        }
-
-        private void load(Watcher current) {
-            if (!budget.hasCapacity() && pageBytes == 0) {
-                scheduler.awaitMemory(this);
-            } else if (loads == MAX_CONCURRENT_LOADS) {
-                waitingForLoad.add(this);
-            } else {
-                loads++;
-                whenRead(
-                        pages.read(current.region().peer(), current.beginLoad(), responseBytes()),
-                        () -> loads--,
-                        page -> current.onLoaded(page.orElse(null)));
-            }
-        }
-
-        private <T> void whenRead(CompletableFuture<T> read, Runnable always, Consumer<T> onPage) {
             var _ =
-                    read.whenCompleteAsync(
-                            (page, error) -> {
-                                always.run();
-                                run(() -> onRead(page, error, onPage));
-                            },
-                            loop);
+                    pages.read(current.region().peer(), current.beginScan(), responseBytes())
+                            .whenCompleteAsync(
+                                    (page, error) -> {
+                                        scans--;
+                                        run(() -> onScanned(current, page, error));
+                                    },
+                                    loop);
         }
 
-        private <T> void onRead(T page, @Nullable Throwable error, Consumer<T> onPage) {
+        private void onScanned(
+                Watcher current, WatchPageReader.Page page, @Nullable Throwable error) {
             schedule();
             if (error != null) {
                 failure = error;
                 return;
             }
-            onPage.accept(page);
-            setPageBytes(Objects.requireNonNull(watcher).pageBytes());
+            current.onPage(page);
+            setPageBytes(current.pageBytes());
+        }
+
+        @Override
+        public RegionWatchers history() {
+            return Objects.requireNonNull(watcher).region();
+        }
+
+        @Override
+        public CatchUpReader.Backlog<HistoryPosition> backlog() {
+            return Objects.requireNonNull(watcher).backlog();
+        }
+
+        @Override
+        public void onPageLoaded() {
+            Objects.requireNonNull(watcher).onBacklogLoaded();
+            schedule();
+        }
+
+        boolean hasGap(BiPredicate<KeyRange, HistoryPosition> gaps) {
+            return gaps.test(backlog().range(), backlog().from());
+        }
+
+        /** Without an error, the read has found a gap in the range of its first watcher. */
+        void onLoadFailed(@Nullable Throwable error, boolean isFirst) {
+            if (error != null) {
+                catchUp.release(this);
+                failure = error;
+                schedule();
+            } else if (isFirst || hasGap(history().peer().history()::hasGap)) {
+                catchUp.release(this);
+                Objects.requireNonNull(watcher).onHistoryLost();
+            }
         }
 
         void reset() {
@@ -433,7 +495,7 @@ final class WatchDispatcher {
             streams.remove(this);
 
             waitingForScan.remove(this);
-            waitingForLoad.remove(this);
+            catchUp.release(this);
             admission.release(subscription.caller(), subscription.range());
             if (watcher != null) {
                 RegionWatchers region = watcher.region();

@@ -12,6 +12,7 @@ import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.engine.AppliedPage;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -81,14 +82,18 @@ final class WatchPageReader {
 
     /** Reads the first page of a backlog. The result is empty if there is a gap. Never blocks. */
     CompletableFuture<Optional<HistoryPage>> read(
-            RegionPeer peer, Watcher.Backlog backlog, int maxBytes) {
+            RegionPeer peer,
+            CatchUpReader.Backlog<HistoryPosition> backlog,
+            KeyRangeSet keys,
+            int maxBytes) {
         return submit(
                 peer,
                 () ->
                         Optional.ofNullable(
                                 peer.history()
-                                        .readStored(
+                                        .read(
                                                 backlog.range(),
+                                                keys::contains,
                                                 backlog.from(),
                                                 backlog.until(),
                                                 maxBytes)));

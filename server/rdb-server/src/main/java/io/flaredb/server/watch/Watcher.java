@@ -1,6 +1,7 @@
 package io.flaredb.server.watch;
 
 import com.google.common.collect.Comparators;
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
@@ -8,18 +9,16 @@ import io.flaredb.proto.kv.RegionEvent;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.server.history.HistoryEvent;
-import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
 import io.flaredb.storage.cas.CasEntry;
 import java.util.List;
 import java.util.Objects;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The state of one established watch of a region. It holds a position instead of a queue, and reads
  * its events from the region's history whenever its stream can take a response. Events that are no
- * longer cached are its <i>backlog</i>, which the dispatcher loads from disk page by page.
+ * longer cached, or lie far apart, come from the pages of a {@link CatchUpReader}.
  *
  * <p>The initial state is read in pages, each at its own applied index. Before a page, the watcher
  * delivers the changes up to that index for the keys of the earlier pages. The client's state below
@@ -30,9 +29,6 @@ final class Watcher {
     static final int EVENT_OVERHEAD_BYTES = 48;
 
     private static final KeyRange NO_KEYS = new KeyRange(Bytes.EMPTY.next(), Bytes.EMPTY.next());
-
-    /** The undelivered changes of a range between two positions. */
-    record Backlog(KeyRange range, HistoryPosition from, HistoryPosition until) {}
 
     private final RegionWatchers region;
     private final KeyRange range;
@@ -48,9 +44,13 @@ final class Watcher {
     private @Nullable Bytes scanKey; // null unless the initial state is incomplete
     private boolean scanning; // from the start of a scan until its page is delivered
     private WatchPageReader.@Nullable Page page;
-    private boolean uncached; // from a cache miss until a page of the backlog is loaded
-    private boolean loading;
-    private @Nullable HistoryPage loaded;
+    private boolean needsBacklog; // until a page of the backlog is loaded
+
+    /**
+     * Before this position, the cache has too few relevant changes to search it for one watcher.
+     */
+    private HistoryPosition sparseUntil;
+
     private boolean historyLost;
 
     /**
@@ -64,6 +64,7 @@ final class Watcher {
         this.range = range;
         this.versionBase = region.versionBase();
         this.position = region.dispatched();
+        this.sparseUntil = position;
         this.scanKey = scanKey;
         this.onWork = onWork;
     }
@@ -133,21 +134,24 @@ final class Watcher {
     }
 
     boolean needsBacklog() {
-        return uncached && !loading && !historyLost;
+        return needsBacklog && !historyLost;
     }
 
-    /** Returns the changes to load, and delivers nothing until {@link #onLoaded}. */
-    Backlog beginLoad() {
-        loading = true;
-        return new Backlog(scannedRange(), position, readLimit());
+    CatchUpReader.Backlog<HistoryPosition> backlog() {
+        return new CatchUpReader.Backlog<>(scannedRange(), position, readLimit());
     }
 
-    /** Receives the first page of the backlog, or null if the backlog has a gap. */
-    void onLoaded(@Nullable HistoryPage read) {
-        uncached = false;
-        loading = false;
-        loaded = read;
-        historyLost |= read == null;
+    void onBacklogLoaded() {
+        needsBacklog = false;
+    }
+
+    /** Returns whether the next {@link #read} delivers changes, and starts before a position. */
+    boolean hasChangesBefore(HistoryPosition end) {
+        return hasChanges() && position.isBefore(end);
+    }
+
+    private boolean hasChanges() {
+        return pendingUntil != null && (page == null || position.isBefore(page.position()));
     }
 
     /** Returns the position up to which changes are delivered next. */
@@ -177,14 +181,14 @@ final class Watcher {
         return scanning;
     }
 
-    /** Returns the size of the pages that wait for delivery. */
+    /** Returns the size of the initial state that waits for delivery. */
     long pageBytes() {
-        return (page == null ? 0 : page.sizeBytes()) + (loaded == null ? 0 : loaded.sizeBytes());
+        return page == null ? 0 : page.sizeBytes();
     }
 
     /** Returns whether {@link #read} can advance the watcher. */
     boolean hasWork() {
-        if (historyLost || uncached) {
+        if (historyLost || needsBacklog) {
             return false;
         }
         return scanning
@@ -195,37 +199,43 @@ final class Watcher {
     /**
      * Adds the next events to a response. The watcher must have work.
      *
+     * @param loaded a page of the backlog, if the watcher has one
      * @param maxBytes the size at which the response ends. It does not apply to a page
      * @param mayExceed whether the first event may be larger than that
      * @return false if the watcher could not advance, because the next event is too large
      */
-    boolean read(WatchRegionResponse.Builder response, int maxBytes, boolean mayExceed) {
-        if (pendingUntil == null || (page != null && !position.isBefore(page.position()))) {
+    boolean read(
+            WatchRegionResponse.Builder response,
+            @Nullable SharedPage<HistoryPosition, HistoryEvent> loaded,
+            int maxBytes,
+            boolean mayExceed) {
+        if (!hasChanges()) {
             addPage(response, Objects.requireNonNull(page));
             return true;
         }
-        if (loaded != null) {
-            HistoryPage ready = loaded;
-            loaded = null;
-            advance(
-                    ready.events(),
-                    addEvents(
-                            response,
-                            ready.events(),
-                            WatchMessages::event,
-                            Integer.MAX_VALUE,
-                            true),
-                    ready.end());
-            return true;
-        }
         HistoryPosition until = readLimit();
-        List<HistoryEvent> events = region.read(position, until);
-        if (events == null) {
-            uncached = true;
-            return true;
+        List<HistoryEvent> events;
+        HistoryPosition end;
+        if (loaded != null) {
+            end = Comparators.min(until, loaded.end());
+            events =
+                    Lists.transform(
+                            loaded.candidates(scannedRange(), position, end),
+                            SharedPage.Item::event);
+        } else {
+            events = position.isBefore(sparseUntil) ? null : region.read(position, until);
+            if (events == null) {
+                needsBacklog = true;
+                return true;
+            }
+            end = events.isEmpty() ? until : events.getLast().after();
         }
-        int done = addEvents(response, events, region::encode, maxBytes, mayExceed);
-        advance(events, done, events.isEmpty() ? until : events.getLast().after());
+        int done = addEvents(response, events, maxBytes, mayExceed);
+        if (done >= RegionWatchers.READ_BATCH
+                && response.getEventsCount() * SharedPage.SPARSE_RATIO < done) {
+            sparseUntil = until;
+        }
+        advance(events, done, end);
         return done == events.size() || response.getEventsCount() > 0 || historyLost;
     }
 
@@ -241,7 +251,6 @@ final class Watcher {
     private int addEvents(
             WatchRegionResponse.Builder response,
             List<HistoryEvent> events,
-            Function<HistoryEvent, RegionEvent> encoder,
             int maxBytes,
             boolean mayExceed) {
         KeyRange scanned = scannedRange();
@@ -255,7 +264,7 @@ final class Watcher {
                 historyLost = true;
                 return i;
             }
-            RegionEvent message = encoder.apply(event);
+            RegionEvent message = region.encode(event);
             bytes += message.getSerializedSize();
             if (bytes > maxBytes && !(mayExceed && response.getEventsCount() == 0)) {
                 return i;

@@ -118,12 +118,12 @@ class ChangeHistoryTest {
             List<HistoryEvent> events = new ArrayList<>();
             HistoryPosition until = history.head().position();
             for (HistoryPosition next = from; next.isBefore(until); ) {
-                HistoryPage page = history.readStored(range, next, until, 10_000);
+                HistoryPage page = history.readStored(range, range::contains, next, until, 10_000);
                 if (page == null) {
                     return null;
                 }
                 assertThat(page.sizeBytes()).isLessThanOrEqualTo(10_000);
-                events.addAll(page.events());
+                page.events().stream().filter(each -> each.affects(range)).forEach(events::add);
                 next = page.end();
             }
             return events;

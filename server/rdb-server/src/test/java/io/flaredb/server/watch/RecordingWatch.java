@@ -17,6 +17,7 @@ import java.util.Objects;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 
 /** An in-process watch that is ready only after the test has taken its last response. */
@@ -25,6 +26,7 @@ final class RecordingWatch implements WatchSink, AutoCloseable {
     private final CompletableFuture<String> ending = new CompletableFuture<>();
     private final WatchStream stream;
     private volatile boolean buffering;
+    private final AtomicReference<Runnable> task = new AtomicReference<>(() -> {});
 
     RecordingWatch(StoreNode node, WatchRegionRequest.Builder request, CallerIdentity caller) {
         stream = node.watches().open(request.build(), caller, this);
@@ -75,6 +77,12 @@ final class RecordingWatch implements WatchSink, AutoCloseable {
         return events;
     }
 
+    /** Runs a task on the dispatcher's thread, which serves no stream meanwhile. */
+    void onDispatcher(Runnable action) {
+        task.set(action);
+        stream.onReady();
+    }
+
     int unreadCount() {
         return unread.size();
     }
@@ -92,6 +100,7 @@ final class RecordingWatch implements WatchSink, AutoCloseable {
 
     @Override
     public boolean isReady() {
+        task.getAndSet(() -> {}).run();
         return buffering || unread.isEmpty();
     }
 

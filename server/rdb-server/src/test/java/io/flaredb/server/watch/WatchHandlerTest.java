@@ -49,6 +49,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the watches of a store that has the only replica of its region. */
 @Timeout(120)
@@ -154,6 +156,37 @@ class WatchHandlerTest {
                         "delete b2@2",
                         "put b3@3",
                         "expire b3@3");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void resumingWatchersShareTheirReadsAlthoughOneStalls(boolean restarts) {
+        start(LIMITS);
+        WatchPosition position;
+        try (RecordingWatch first = watch(all())) {
+            position = first.established();
+        }
+        write(
+                node,
+                IntStream.range(0, 3_000).mapToObj(i -> put("busy" + i)).toArray(Command[]::new));
+        write(node, IntStream.range(10, 50).mapToObj(i -> put("q" + i)).toArray(Command[]::new));
+        if (restarts) {
+            node.close();
+            start(LIMITS);
+        }
+        established(all().setPosition(position)); // reads no further
+        List<RecordingWatch> quiet =
+                IntStream.range(10, 50)
+                        .mapToObj(i ->
+                                watch(range(node, "q" + i, "q" + (i + 1)).setPosition(position)))
+                        .toList();
+        await().until(() -> quiet.stream().allMatch(each -> each.unreadCount() == 1));
+        watch(all()).onDispatcher(() -> quiet.forEach(RecordingWatch::buffering));
+
+        for (int i = 0; i < quiet.size(); i++) {
+            assertThat(describe(quiet.get(i).events(1))).containsExactly("put q" + (10 + i) + "@1");
+        }
+        assertThat(meters.get("flaredb.watch.history.reads").counter().count()).isBetween(1.0, 5.0);
     }
 
     /** Scenario 14; see kragniz/python-etcd3#729. */

@@ -1,0 +1,120 @@
+package io.flaredb.etcd.watch;
+
+import com.google.common.collect.Iterables;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
+import io.flaredb.server.watch.WatchResources;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Objects;
+import java.util.SequencedMap;
+import java.util.SequencedSet;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+
+/**
+ * The memory for revisions that exceed a page, from their collection until they are sent. It is
+ * separate from the budget for unsent events, so that such a revision does not delay other
+ * watchers. Confined to the dispatcher's loop.
+ *
+ * <p>Streams collect concurrently while their total is within the limit. Then only the oldest
+ * continues, so the total stays below twice the limit, and one stalled client blocks no other.
+ */
+final class LargeRevisionMemory {
+    /** A client gets another stall timeout for each part of this size. */
+    private static final long BYTES_PER_STALL_TIMEOUT = 4 << 20;
+
+    /** The total of all key spaces. */
+    private static final AtomicLong PROCESS_BYTES = new AtomicLong();
+
+    private final long maxBytes;
+    private final WatchResources resources;
+    private final Consumer<EtcdWatchStream> schedule;
+    private final SequencedMap<EtcdWatchStream, Long> sizes =
+            new LinkedHashMap<>(); // the oldest first
+    private final Map<EtcdWatchStream, Long> sendDeadlineNanos = new HashMap<>();
+    private final SequencedSet<EtcdWatchStream> waiting = new LinkedHashSet<>();
+    private final LargeRequestMemory.Reservation total =
+            LargeRequestMemory.OF_PROCESS.newReservation();
+
+    LargeRevisionMemory(
+            long maxBytes, WatchResources resources, Consumer<EtcdWatchStream> schedule) {
+        this.maxBytes = maxBytes;
+        this.resources = resources;
+        this.schedule = schedule;
+    }
+
+    /** Returns whether a revision of this size cannot be collected, even after waiting. */
+    boolean isTooLarge(long sizeBytes) {
+        return sizeBytes + PROCESS_BYTES.get() - total.sizeBytes() > maxBytes;
+    }
+
+    /** Sets the size of a stream's revision. If that fails, the stream must discard it and wait. */
+    boolean tryGrow(EtcdWatchStream stream, long sizeBytes) {
+        add(sizeBytes - Objects.requireNonNullElse(sizes.put(stream, sizeBytes), 0L));
+        if (total.sizeBytes() <= maxBytes
+                || (isOldestCollector(stream) && total.sizeBytes() - sizeBytes <= maxBytes)) {
+            return true;
+        }
+        sizes.remove(stream);
+        add(-sizeBytes);
+        waiting.add(stream);
+        return false;
+    }
+
+    private boolean isOldestCollector(EtcdWatchStream stream) {
+        return stream.equals(Iterables.find(sizes.keySet(), each -> !isSending(each)));
+    }
+
+    /** A waiting stream is scheduled when another one has finished. */
+    boolean isWaiting(EtcdWatchStream stream) {
+        return waiting.contains(stream);
+    }
+
+    void onSending(EtcdWatchStream stream) {
+        long timeouts = 1 + sizes.getOrDefault(stream, 0L) / BYTES_PER_STALL_TIMEOUT;
+        sendDeadlineNanos.put(
+                stream, System.nanoTime() + timeouts * resources.limits().stallTimeout().toNanos());
+        if (sendDeadlineNanos.size() == sizes.size()) {
+            wakeAll();
+        }
+    }
+
+    boolean isSending(EtcdWatchStream stream) {
+        return sendDeadlineNanos.containsKey(stream);
+    }
+
+    /** Resets the streams that read too slowly, while an eighth of the memory is in use. */
+    void resetStalled() {
+        if (total.sizeBytes() > maxBytes / 8) {
+            Map.copyOf(sendDeadlineNanos)
+                    .forEach((stream, deadlineNanos) -> {
+                        if (System.nanoTime() - deadlineNanos >= 0) {
+                            resources.metrics().resets().increment();
+                            stream.reset();
+                        }
+                    });
+        }
+    }
+
+    void release(EtcdWatchStream stream) {
+        waiting.remove(stream);
+        sendDeadlineNanos.remove(stream);
+        Long sizeBytes = sizes.remove(stream);
+        if (sizeBytes != null) {
+            add(-sizeBytes);
+            wakeAll();
+        }
+    }
+
+    private void wakeAll() {
+        waiting.forEach(schedule);
+        waiting.clear();
+    }
+
+    private void add(long bytes) {
+        total.add(bytes);
+        PROCESS_BYTES.addAndGet(bytes);
+    }
+}
