@@ -8,6 +8,7 @@ import com.google.common.collect.Lists;
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.SnapshotLease;
 import io.flaredb.etcd.proto.SnapshotPage;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -68,6 +69,46 @@ class EtcdSnapshotFileTest {
         assertThat(read(withHash(database))).hasSize(leaves);
         assertThat(branches(database).map(page -> database.getShort(page + 10)))
                 .allMatch(children -> children >= 2);
+    }
+
+    @Test
+    void readsAnotherPageSize() throws IOException {
+        ByteBuffer small = withLeaves(3);
+        ByteBuffer large = BoltFormat.allocate(16 * small.limit());
+        for (int page = 0; page < small.limit(); page += PAGE_BYTES) {
+            large.put(16 * page, small, page, PAGE_BYTES);
+        }
+        for (int meta : List.of(0, 16 * PAGE_BYTES)) {
+            large.putInt(meta + 24, 16 * PAGE_BYTES);
+            large.putLong(meta + 72, BoltFormat.checksumOf(large.slice(meta, PAGE_BYTES)));
+        }
+
+        assertThat(read(withHash(large))).isEqualTo(read(withHash(small)));
+    }
+
+    @Test
+    void readsABumpedRevisionAnUnfinishedCompactionAndALeaseCheckpoint() throws IOException {
+        var lease = SnapshotLease.newBuilder().setId(7).setTtl(60).build();
+        ByteString remainingTtl = ByteString.fromHex("1805");
+        try (FileChannel file = newFile();
+                FileChannel scratch = newFile()) {
+            var database = new BoltWriter(file);
+            database.bucket("key").append(BackendSchema.changeKey(5, 0, false), ByteString.EMPTY);
+            database.bucket("meta")
+                    .append(
+                            copyFromUtf8("scheduledCompactRev"),
+                            BackendSchema.changeKey(9, 0, false));
+            database.bucket("lease")
+                    .append(BackendSchema.leaseKey(7), lease.toByteString().concat(remainingTtl));
+            database.finish();
+            file.write(ByteBuffer.wrap(withHash(BoltReader.read(file, 0, (int) file.size()))));
+
+            var reader = new EtcdSnapshotReader(file, scratch);
+
+            assertThat(reader.revision()).isEqualTo(9);
+            assertThat(reader.keys()).isExhausted();
+            assertThat(reader.leases()).containsExactly(lease);
+        }
     }
 
     @Test

@@ -60,6 +60,11 @@ final class EtcdCluster implements AutoCloseable {
                 .until(() -> admin.cluster().pdMembers().size() == 3);
     }
 
+    /** Returns the addresses for native clients. */
+    String endpoints() {
+        return nodes.endpoints();
+    }
+
     List<String> addresses() {
         return addresses;
     }

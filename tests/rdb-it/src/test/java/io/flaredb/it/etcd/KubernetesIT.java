@@ -3,6 +3,7 @@ package io.flaredb.it.etcd;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
@@ -18,6 +19,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -38,9 +40,8 @@ class KubernetesIT {
 
     @TempDir private Path directory;
 
-    @Test
-    void apiServerKeepsWorkingWhenTheLeaderIsKilled() throws Exception {
-
+    @BeforeEach
+    void createCertificates() {
         ProcessResult certificates =
                 FlareProcess.start(
                                 List.of(
@@ -55,21 +56,24 @@ class KubernetesIT {
                                 Map.of())
                         .awaitExit();
         assertThat(certificates.exitCode()).as("%s", certificates).isZero();
+    }
+
+    @Test
+    void apiServerKeepsWorkingWhenTheLeaderIsKilled() throws Exception {
+
         try (EtcdCluster cluster =
                         new EtcdCluster(
                                 directory,
                                 new TestCertificates(directory.resolve("ca")),
                                 filesInGuide("flaredb node"));
                 FlareProcess apiServer = startApiServer(cluster.addresses())) {
-            await().atMost(FlareProcess.DEADLINE)
-                    .failFast(() -> assertThat(apiServer.isAlive()).as("%s", apiServer).isTrue())
-                    .until(() -> kubectl("get", "namespace/default").awaitExit().exitCode() == 0);
-            ProcessResult health = etcdctl(cluster, "endpoint", "health");
+            awaitReady(apiServer);
+            ProcessResult health = etcdctl(cluster.addresses(), "endpoint", "health");
             assertThat(health.exitCode()).as("%s", health).isZero();
             await("a compaction by the API server")
                     .atMost(FlareProcess.DEADLINE)
                     .until(() ->
-                            etcdctl(cluster, "get", "a", "--rev=1")
+                            etcdctl(cluster.addresses(), "get", "a", "--rev=1")
                                     .stderr()
                                     .contains("has been compacted"));
             try (FlareProcess watch = kubectl("get", "configmaps", "--watch", "-o=name")) {
@@ -88,6 +92,84 @@ class KubernetesIT {
                                         .containsExactlyElementsOf(created));
             }
         }
+    }
+
+    @Test
+    void apiServerMovesFromEtcdAndBackWithSnapshotFiles() throws Exception {
+        List<String> etcd = List.of(PortAllocator.address());
+        String file = directory.resolve("snapshot.db").toString();
+        String objects;
+        try (FlareProcess _ = startEtcd("source", etcd)) {
+            objects = verifyAndAddObjects(etcd, "");
+            succeed(etcdctl(etcd, "snapshot", "save", file));
+        }
+        var ca = new TestCertificates(directory.resolve("ca"));
+        try (EtcdCluster cluster = new EtcdCluster(directory, ca, filesInGuide("flaredb node"))) {
+            List<String> command =
+                    new ArrayList<>(
+                            List.of(
+                                    "etcd",
+                                    "import",
+                                    "--from=" + file,
+                                    "--pd=" + cluster.endpoints()));
+            command.addAll(ca.client("root").flags());
+            succeed(FlareProcess.flaredb(command.toArray(String[]::new)).awaitExit());
+            objects = verifyAndAddObjects(cluster.addresses(), objects);
+            succeed(etcdctl(cluster.addresses().subList(0, 1), "snapshot", "save", file));
+        }
+        succeed(
+                etcdctl(
+                        etcd,
+                        "snapshot",
+                        "restore",
+                        file,
+                        "--data-dir=" + directory.resolve("back")));
+        try (FlareProcess _ = startEtcd("back", etcd)) {
+            assertThat(verifyAndAddObjects(etcd, objects).lines()).hasSameSizeAs(created);
+        }
+    }
+
+    /** Runs an API server, and returns a line for each object, which has its resource version. */
+    private String verifyAndAddObjects(List<String> etcd, String expected) throws Exception {
+        String[] list = {
+            "get", "configmaps", "-o=go-template={{range .items}}{{println .}}{{end}}"
+        };
+        try (FlareProcess apiServer = startApiServer(etcd)) {
+            awaitReady(apiServer);
+            assertThat(succeed(kubectl(list).awaitExit())).isEqualTo(expected);
+            createSeveral();
+            String objects = succeed(kubectl(list).awaitExit());
+            assertThat(objects).contains("resourceVersion:");
+            return objects;
+        }
+    }
+
+    private FlareProcess startEtcd(String name, List<String> addresses) {
+        Path pki = directory.resolve("pki/etcd");
+        return FlareProcess.start(
+                List.of(
+                        Prerequisites.program("etcd"),
+                        "--data-dir=" + directory.resolve(name),
+                        "--listen-client-urls=" + urls(addresses),
+                        "--advertise-client-urls=" + urls(addresses),
+                        "--listen-peer-urls=http://" + PortAllocator.address(),
+                        "--client-cert-auth",
+                        "--trusted-ca-file=" + pki.resolve("ca.crt"),
+                        "--cert-file=" + pki.resolve("server.crt"),
+                        "--key-file=" + pki.resolve("server.key")),
+                Map.of());
+    }
+
+    private void awaitReady(FlareProcess apiServer) {
+        await().atMost(FlareProcess.DEADLINE)
+                .failFast(() -> assertThat(apiServer.isAlive()).as("%s", apiServer).isTrue())
+                .until(() -> kubectl("get", "namespace/default").awaitExit().exitCode() == 0);
+    }
+
+    @CanIgnoreReturnValue
+    private static String succeed(ProcessResult result) {
+        assertThat(result.exitCode()).as("%s", result).isZero();
+        return result.stdout();
     }
 
     /** Returns the options with which the guide passes kubeadm's files to a program. */
@@ -109,11 +191,11 @@ class KubernetesIT {
         return FlareProcess.start(command, Map.of());
     }
 
-    private ProcessResult etcdctl(EtcdCluster cluster, String... words) throws IOException {
+    private ProcessResult etcdctl(List<String> etcd, String... words) throws IOException {
         List<String> arguments = new ArrayList<>(List.of(words));
         arguments.addAll(
                 List.of(
-                        "--endpoints=" + urls(cluster.addresses()),
+                        "--endpoints=" + urls(etcd),
                         "--dial-timeout=30s",
                         "--command-timeout=30s"));
         return startAsInGuide("etcdctl", arguments).awaitExit();
