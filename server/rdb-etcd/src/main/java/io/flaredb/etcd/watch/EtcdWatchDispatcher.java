@@ -182,10 +182,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
                         .setFromOrdinal(from.ordinal())
                         .setUntilRevision(until.revision())
                         .setUntilOrdinal(until.ordinal())
-                        .setPrevKv(
-                                read.watchers().stream()
-                                        .anyMatch(each ->
-                                                each.wantsPrevious() && !each.isLookingAhead()))
+                        .setPrevKv(read.first().readsPrevious())
                         .setMaxBytes(limits.pageBytes())
                         .setVersionBase(read.first().versionBase());
         for (KeyRange range : read.filter().ranges()) {

@@ -266,10 +266,6 @@ public final class EtcdWatchStream {
         }
     }
 
-    HistoryFeed feed() {
-        return feed;
-    }
-
     /** Learns that an idle watcher has an event to deliver. */
     void onPending(EtcdWatcher watcher) {
         if (!watcher.equals(active)) {
@@ -352,8 +348,13 @@ public final class EtcdWatchStream {
             if (buffer.truncateAfter(complete)) { // other watchers are served before that revision
                 watcher.moveTo(ChangePosition.after(complete));
             }
-            sendBuffer(watcher, complete);
-            active = null;
+            if (buffer.encodedBytes() == 0
+                    || largeRevisions.tryGrow(this, buffer.encodedBytes() + buffer.memoryBytes())) {
+                sendBuffer(watcher, complete);
+                active = null;
+            } else {
+                discardRevision(watcher);
+            }
         } else if (watcher.acceptsFragments(buffer.firstRevision())) {
             sendFragments(watcher, buffer.firstRevision());
         } else if (buffer.encodeIfLarge()) {
@@ -378,7 +379,7 @@ public final class EtcdWatchStream {
 
     private void reserveLargeRevision(EtcdWatcher watcher) {
 
-        if (largeRevisions.isTooLarge(buffer.encodedBytes())) {
+        if (largeRevisions.isTooLarge(watcher, buffer.firstRevision(), buffer.encodedBytes())) {
             watcher.forceFragments(buffer.firstRevision());
             discardRevision(watcher);
             largeRevisions.release(this);

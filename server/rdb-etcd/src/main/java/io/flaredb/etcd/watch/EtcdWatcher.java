@@ -85,6 +85,14 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
         return acceptsFragments || revision == oversizedRevision;
     }
 
+    /** Returns whether this watcher receives at least the data that another one receives. */
+    boolean includes(EtcdWatcher other) {
+        return range.intersect(other.range).equals(other.range)
+                && (wantsPrevious || !other.wantsPrevious)
+                && (wantsPuts || !other.wantsPuts)
+                && (wantsDeletes || !other.wantsDeletes);
+    }
+
     /** Fragments a revision that does not fit the memory. etcd's Go client joins any fragments. */
     void forceFragments(long revision) {
         oversizedRevision = revision;
@@ -144,9 +152,14 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
         return stateAtCreation.getVersionBase();
     }
 
+    /** Previous values make a page much slower, so the other watchers have their own pages. */
     @Override
     public Object history() {
-        return stream.feed();
+        return readsPrevious();
+    }
+
+    boolean readsPrevious() {
+        return wantsPrevious && !isLookingAhead();
     }
 
     @Override
@@ -170,7 +183,7 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
         stream.onPageLoaded(this);
     }
 
-    boolean isLookingAhead() {
+    private boolean isLookingAhead() {
         return lookahead != null && lookahead.reached().revision() == next.revision();
     }
 

@@ -12,6 +12,7 @@ import java.util.SequencedMap;
 import java.util.SequencedSet;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The memory for revisions that exceed a page, from their collection until they are sent. It is
@@ -28,6 +29,8 @@ final class LargeRevisionMemory {
     /** The total of all key spaces. */
     private static final AtomicLong PROCESS_BYTES = new AtomicLong();
 
+    private record Oversized(EtcdWatcher watcher, long revision) {}
+
     private final long maxBytes;
     private final WatchResources resources;
     private final Consumer<EtcdWatchStream> schedule;
@@ -38,6 +41,9 @@ final class LargeRevisionMemory {
     private final LargeRequestMemory.Reservation total =
             LargeRequestMemory.OF_PROCESS.newReservation();
 
+    /** The last revision that did not fit. Similar watchers do not try to collect it. */
+    private @Nullable Oversized oversized;
+
     LargeRevisionMemory(
             long maxBytes, WatchResources resources, Consumer<EtcdWatchStream> schedule) {
         this.maxBytes = maxBytes;
@@ -46,8 +52,14 @@ final class LargeRevisionMemory {
     }
 
     /** Returns whether a revision of this size cannot be collected, even after waiting. */
-    boolean isTooLarge(long sizeBytes) {
-        return sizeBytes + PROCESS_BYTES.get() - total.sizeBytes() > maxBytes;
+    boolean isTooLarge(EtcdWatcher watcher, long revision, long sizeBytes) {
+        if (sizeBytes > maxBytes) {
+            oversized = new Oversized(watcher, revision);
+        }
+        return sizeBytes + PROCESS_BYTES.get() - total.sizeBytes() > maxBytes
+                || (oversized != null
+                        && oversized.revision() == revision
+                        && watcher.includes(oversized.watcher()));
     }
 
     /** Sets the size of a stream's revision. If that fails, the stream must discard it and wait. */
@@ -73,7 +85,7 @@ final class LargeRevisionMemory {
     }
 
     void onSending(EtcdWatchStream stream) {
-        long timeouts = 1 + sizes.getOrDefault(stream, 0L) / BYTES_PER_STALL_TIMEOUT;
+        long timeouts = 1 + sizeOf(stream) / BYTES_PER_STALL_TIMEOUT;
         sendDeadlineNanos.put(
                 stream, System.nanoTime() + timeouts * resources.limits().stallTimeout().toNanos());
         if (sendDeadlineNanos.size() == sizes.size()) {
@@ -85,17 +97,23 @@ final class LargeRevisionMemory {
         return sendDeadlineNanos.containsKey(stream);
     }
 
-    /** Resets the streams that read too slowly, while an eighth of the memory is in use. */
+    /** Resets the streams that read too slowly, while their responses block all others. */
     void resetStalled() {
-        if (total.sizeBytes() > maxBytes / 8) {
-            Map.copyOf(sendDeadlineNanos)
-                    .forEach((stream, deadlineNanos) -> {
-                        if (System.nanoTime() - deadlineNanos >= 0) {
-                            resources.metrics().resets().increment();
-                            stream.reset();
-                        }
-                    });
+        if (total.sizeBytes() <= maxBytes) {
+            return;
         }
+        long unsentBytes = sendDeadlineNanos.keySet().stream().mapToLong(this::sizeOf).sum();
+        for (var sending : Map.copyOf(sendDeadlineNanos).entrySet()) {
+            if (unsentBytes > maxBytes && System.nanoTime() - sending.getValue() >= 0) {
+                unsentBytes -= sizeOf(sending.getKey());
+                resources.metrics().resets().increment();
+                sending.getKey().reset();
+            }
+        }
+    }
+
+    private long sizeOf(EtcdWatchStream stream) {
+        return sizes.getOrDefault(stream, 0L);
     }
 
     void release(EtcdWatchStream stream) {

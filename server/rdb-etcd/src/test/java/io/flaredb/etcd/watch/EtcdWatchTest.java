@@ -291,6 +291,25 @@ class EtcdWatchTest {
         assertThat(clients).allMatch(client -> client.next().getEventsCount() == 7);
     }
 
+    @Test
+    void resetsOnlyTheStalledStreamsWhoseLargeRevisionsExceedTheMemory() {
+        for (int i = 0; i < 3; i++) {
+            write("k" + i, "v".repeat(300_000));
+        }
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY, Duration.ofMillis(50), 10);
+        List<Client> clients = Stream.generate(() -> new Client(dispatcher)).limit(3).toList();
+        for (Client client : clients) {
+            client.stallsAfterEvents = true;
+            client.watch(all().setPrevKv(true));
+        }
+
+        keySpace.kv().deleteRange(delete(prefix, prefix + "~").build());
+
+        assertThat(clients).allMatch(client -> client.next().getEventsCount() == 3);
+        await().until(() -> clients.stream().filter(client -> client.ended.isDone()).count() >= 2);
+        assertThat(dispatcher.resources().metrics().resets().count()).isEqualTo(2);
+    }
+
     @ParameterizedTest
     @ValueSource(ints = {1, 200})
     void resumingWatchersShareTheirReads(int streams) {
@@ -330,7 +349,7 @@ class EtcdWatchTest {
                     .containsExactly(
                             keyOf(i) + "=v", "-" + keyOf(i) + (i % 2 == 0 ? " was v" : ""));
         }
-        assertThat(reads.count()).isLessThan(150);
+        assertThat(reads.count()).isLessThan(200);
     }
 
     @Test
