@@ -27,7 +27,7 @@ final class ClusterObserver implements AutoCloseable {
     private final Map<Integer, Long> memberIds = new HashMap<>();
     private int selected;
     private long clusterId;
-    private long term = 2; // of the first leader
+    private long term = 1;
 
     ClusterObserver(List<String> addresses) {
         this.addresses = addresses;
