@@ -226,9 +226,13 @@ final class Http2Guard {
 
         @Override
         public void write(
-                Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent)
+                Descriptor type,
+                InputStream message,
+                int sizeBytes,
+                int chunkBytes,
+                Consumer<Future<?>> awaitSent)
                 throws IOException {
-            byte[] chunk = new byte[CHUNK_BYTES]; // reused once it has been sent
+            byte[] chunk = new byte[chunkBytes]; // reused once it has been sent
             int size = ByteBuffer.wrap(chunk).put(UNCOMPRESSED).putInt(sizeBytes).position();
             size += message.readNBytes(chunk, size, chunk.length - size);
             for (; size > 0; size = message.readNBytes(chunk, 0, chunk.length)) {

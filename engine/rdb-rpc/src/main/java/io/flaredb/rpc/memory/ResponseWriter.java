@@ -15,8 +15,6 @@ import java.util.function.Consumer;
  * use by one thread, which must not be an event loop.
  */
 public interface ResponseWriter {
-    /** The most that a writer buffers. */
-    int CHUNK_BYTES = 64 << 10;
 
     /** The writer of a call that does not use HTTP/2. */
     Context.Key<ResponseWriter> OF_OTHER_TRANSPORT = Context.key("response-writer");
@@ -30,9 +28,15 @@ public interface ResponseWriter {
     /**
      * Sends a serialized message.
      *
+     * @param chunkBytes about the most that the writer buffers
      * @param awaitSent blocks until a chunk has been sent, and throws if it cannot be
      */
-    void write(Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent)
+    void write(
+            Descriptor type,
+            InputStream message,
+            int sizeBytes,
+            int chunkBytes,
+            Consumer<Future<?>> awaitSent)
             throws IOException;
 
     /** Ends the call. After a part of the message, a client may see only that it is truncated. */

@@ -139,10 +139,14 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
 
     @Override
     public void write(
-            Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent) {
+            Descriptor type,
+            InputStream message,
+            int sizeBytes,
+            int chunkBytes,
+            Consumer<Future<?>> awaitSent) {
         for (var json = new JsonTranscoder(type, CodedInputStream.newInstance(message));
                 json.hasNext(); ) {
-            byte[] piece = json.next();
+            byte[] piece = json.next(chunkBytes / 2);
             CompletableFuture<Boolean> sent = new CompletableFuture<>();
             responder
                     .loop()

@@ -59,8 +59,13 @@ final class JsonTranscoder {
 
     /** Returns the next piece in UTF-8. */
     byte[] next() {
+        return next(PIECE_BYTES);
+    }
+
+    /** Returns a piece of at least this size, unless it is the last. */
+    byte[] next(int minBytes) {
         try {
-            while (hasNext() && text.length() < PIECE_BYTES) {
+            while (hasNext() && text.length() < minBytes) {
                 if (remainingValueBytes > 0) {
                     continueBytes();
                 } else {

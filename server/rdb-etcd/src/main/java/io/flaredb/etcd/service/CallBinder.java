@@ -19,6 +19,11 @@ import java.util.function.Function;
 /** Binds asynchronous methods to gRPC, with the store's limit on unsent responses. Thread-safe. */
 public record CallBinder(EventLoops loops, ResponseMemoryBudget budget, EtcdRequestLimits limits) {
 
+    /** Each chunk of a large response costs two thread switches. */
+    private static final int CHUNK_BYTES = 512 << 10;
+
+    private static final int SMALL_CHUNK_BYTES = 32 << 10;
+
     /** The implementation of a unary RPC. It must not block. */
     @FunctionalInterface
     public interface UnaryMethod<Q, R> {
@@ -38,7 +43,12 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget, EtcdRequ
                 request -> {
                     ResponseWriter writer = ResponseWriter.current();
                     int requestBytes = request.getSerializedSize();
-                    return (response, call) -> response.sendTo(call, writer, requestBytes);
+                    return (response, call) ->
+                            response.sendTo(
+                                    call,
+                                    writer,
+                                    budget.isShort() ? SMALL_CHUNK_BYTES : CHUNK_BYTES,
+                                    requestBytes);
                 });
     }
 

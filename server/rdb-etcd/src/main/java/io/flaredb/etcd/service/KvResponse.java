@@ -144,16 +144,16 @@ public final class KvResponse<R extends Message> {
      *
      * @param requestBytes the size of the request, which the call may retain
      */
-    void sendTo(UnaryResponder<R> call, ResponseWriter writer, int requestBytes) {
+    void sendTo(UnaryResponder<R> call, ResponseWriter writer, int chunkBytes, int requestBytes) {
         if (deferred.isEmpty()) {
             call.respond(message);
         } else if (call.tryHold(
-                ResponseWriter.CHUNK_BYTES
+                chunkBytes
                         + COPIES * ((long) requestBytes + message.getSerializedSize())
                         + (long) OPERATION_BYTES * operationsOf(message))) {
             THREADS.execute(() -> {
                 try {
-                    writer.finish(writeTo(writer));
+                    writer.finish(writeTo(writer, chunkBytes));
                 } catch (RejectedExecutionException _) {
                     // The server has stopped and closed the connection.
                 }
@@ -165,7 +165,7 @@ public final class KvResponse<R extends Message> {
 
     /** Blocks until the message has been sent, and returns the status of the call. */
     @SuppressWarnings("unchecked") // the default instance is that of R
-    Status writeTo(ResponseWriter writer) {
+    Status writeTo(ResponseWriter writer, int chunkBytes) {
         try {
             Encoding encoding = encode(message);
             message = (R) message.getDefaultInstanceForType(); // frees the decoded entries
@@ -178,6 +178,7 @@ public final class KvResponse<R extends Message> {
                     message.getDescriptorForType(),
                     encoding.open(),
                     (int) encoding.sizeBytes,
+                    chunkBytes,
                     this::awaitSent);
             return Status.OK;
         } catch (IOException | RuntimeException e) {

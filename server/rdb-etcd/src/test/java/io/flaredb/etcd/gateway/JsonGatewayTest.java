@@ -14,7 +14,6 @@ import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.memory.ResponseWriter;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import java.io.IOException;
 import java.net.Socket;
@@ -247,7 +246,7 @@ class JsonGatewayTest {
             space.kv().put(put("big/" + i, "x".repeat(1_000_000)).build());
         }
         ResponseMemoryBudget budget = space.cluster().store().responseBudget();
-        long reservedBytes = HeapBudget.UNSENT_RESPONSES.bytes() - ResponseWriter.CHUNK_BYTES;
+        long reservedBytes = HeapBudget.UNSENT_RESPONSES.bytes() - 30_000;
         String body = "{\"key\":\"YmlnLw==\",\"range_end\":\"YmlnMA==\"}";
         budget.reserve(reservedBytes);
         try {

@@ -35,9 +35,13 @@ class KvResponseTest {
 
         @Override
         public void write(
-                Descriptor type, InputStream message, int sizeBytes, Consumer<Future<?>> awaitSent)
+                Descriptor type,
+                InputStream message,
+                int sizeBytes,
+                int chunkBytes,
+                Consumer<Future<?>> awaitSent)
                 throws IOException {
-            received.write(message.readNBytes(CHUNK_BYTES));
+            received.write(message.readNBytes(chunkBytes));
             stalled.complete(true);
             awaitSent.accept(resumed);
             message.transferTo(received);
@@ -76,7 +80,7 @@ class KvResponseTest {
             StalledClient slow = new StalledClient();
             var sent =
                     CompletableFuture.supplyAsync(
-                            () -> responses.get().writeTo(slow), Thread::startVirtualThread);
+                            () -> responses.get().writeTo(slow, 1_000), Thread::startVirtualThread);
             slow.stalled.join();
 
             var others = Stream.generate(responses).limit(20).map(KvResponse::toMessage).toList();
