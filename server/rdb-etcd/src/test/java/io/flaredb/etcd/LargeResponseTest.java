@@ -12,13 +12,18 @@ import com.google.protobuf.util.JsonFormat;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.DeleteRangeResponse;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.ResponseOp;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.proxy.KvProxy;
+import io.flaredb.server.request.RequestContext;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.InputStream;
 import java.io.InputStreamReader;
@@ -37,6 +42,7 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
@@ -209,6 +215,37 @@ class LargeResponseTest {
         }
 
         assertSame(response.getKvsList(), Stream.concat(stored.stream(), old.stream()).toList());
+    }
+
+    @Test
+    @Tag("ci")
+    void rangeWithoutADeadlineWaitsItsTurnBeyondTheDefaultTimeout() {
+        var keySpace =
+                new KeySpaceClient(
+                        space.cluster().store().node(),
+                        EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        Deadline busy = Deadline.after(KvProxy.timeoutFor(null).plusMillis(500));
+        var queued =
+                new RequestContext() {
+                    @Override
+                    public CallerIdentity caller() {
+                        return CallerIdentity.ANONYMOUS;
+                    }
+
+                    @Override
+                    public boolean hasResponseCapacity() {
+                        return busy.isExpired();
+                    }
+                };
+
+        var read =
+                keySpace.execute(
+                        KeySpaceRequest.newBuilder()
+                                .setRange(range("big/", "big0").setLimit(2))
+                                .build(),
+                        queued);
+
+        assertThat(read.join().getRange().getKvsCount()).isEqualTo(2);
     }
 
     @Test

@@ -1,7 +1,6 @@
 package io.flaredb.etcd.service;
 
 import com.google.protobuf.Message;
-import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.CompactionResponse;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
@@ -88,7 +87,7 @@ public final class EtcdKvService implements BindableService {
             RequestContext context,
             Function<KeySpaceResponse, R> message) {
         boolean isWrite = RequestTraits.methodOf(request) == KvMethod.EXTENSION_WRITE;
-        return (isWrite ? keySpace.execute(request, context) : read(request, context))
+        return keySpace.execute(request, context)
                 .thenApply(response ->
                         new KvResponse<>(
                                 message.apply(response),
@@ -97,19 +96,6 @@ public final class EtcdKvService implements BindableService {
                                 keySpace,
                                 PageMemory.OF_PROCESS,
                                 context));
-    }
-
-    /**
-     * The default timeout reports an outage. If the key space serves, a read without a deadline
-     * waits longer.
-     */
-    private CompletableFuture<KeySpaceResponse> read(
-            KeySpaceRequest request, RequestContext context) {
-        return keySpace.execute(request, context)
-                .exceptionallyCompose(error ->
-                        context.remainingTime() == null && EtcdError.TIMED_OUT.isCauseOf(error)
-                                ? keySpace.execute(request, PatientCall.of(context))
-                                : CompletableFuture.failedFuture(error));
     }
 
     private CompletableFuture<CompactionResponse> compact(

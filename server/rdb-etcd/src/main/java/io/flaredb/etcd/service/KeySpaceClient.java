@@ -15,6 +15,7 @@ import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -216,24 +217,58 @@ public final class KeySpaceClient {
         if (target != null) {
             envelope.setContext(target);
         }
-        CompletableFuture<ExtensionResponse> outcome = new CompletableFuture<>();
-        node.handler()
-                .execute(
-                        RequestTraits.methodOf(request),
-                        envelope.build(),
-                        context,
-                        new Responder<>() {
-                            @Override
-                            public void respond(ExtensionResponse response) {
-                                outcome.complete(response);
-                            }
+        Attempt attempt = new Attempt(RequestTraits.methodOf(request), envelope.build(), context);
+        attempt.start();
+        return attempt.outcome;
+    }
 
-                            @Override
-                            public void fail(RequestFailure failure) {
-                                outcome.completeExceptionally(new EtcdException(statusOf(failure)));
-                            }
-                        });
-        return outcome;
+    /**
+     * One request. The default timeout is meant for outages, so a client's request without a
+     * deadline waits longer if the key space is only busy.
+     */
+    private final class Attempt implements Responder<ExtensionResponse> {
+        final CompletableFuture<ExtensionResponse> outcome = new CompletableFuture<>();
+        private final KvMethod<ExtensionRequest, ExtensionResponse> method;
+        private final ExtensionRequest request;
+        private RequestContext context;
+
+        Attempt(
+                KvMethod<ExtensionRequest, ExtensionResponse> method,
+                ExtensionRequest request,
+                RequestContext context) {
+            this.method = method;
+            this.request = request;
+            this.context = context;
+        }
+
+        void start() {
+            node.handler().execute(method, request, context, this);
+        }
+
+        @Override
+        public void respond(ExtensionResponse response) {
+            outcome.complete(response);
+        }
+
+        @Override
+        public void fail(RequestFailure failure) {
+            EtcdException error = new EtcdException(statusOf(failure));
+            // After UNAVAILABLE, a write has had no effect.
+            if (failure.code() != RequestFailure.Code.UNAVAILABLE
+                    || context.remainingTime() != null
+                    || context.isCancelled()
+                    || context.caller().kind() == CallerIdentity.Kind.NODE) {
+                outcome.completeExceptionally(error);
+                return;
+            }
+            context = PatientCall.of(context);
+            state(REFRESH)
+                    .thenRun(this::start)
+                    .exceptionally(_ -> {
+                        outcome.completeExceptionally(error);
+                        return null;
+                    });
+        }
     }
 
     /** Returns whether this store has a replica of the key space that knows a leader. */

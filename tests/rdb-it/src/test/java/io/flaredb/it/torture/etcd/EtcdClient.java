@@ -47,6 +47,7 @@ final class EtcdClient {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(8);
     private static final int MAX_TTL_SECONDS = 6;
+    private static final int BULK_ODDS = 20;
 
     private final String name;
     private final List<ManagedChannel> nodes;
@@ -196,10 +197,18 @@ final class EtcdClient {
                             .setRequestDeleteRange(
                                     DeleteRangeRequest.newBuilder().setKey(write.deletedKey)));
         }
-        TxnResponse response = kv(node).txn(txn.build());
+        boolean isBulk = random.nextInt(BULK_ODDS) == 0;
+        if (isBulk) {
+            BulkOperations.addTo(txn, random);
+        }
+        TxnResponse response =
+                kv(node).withMaxInboundMessageSize(Integer.MAX_VALUE).txn(txn.build());
         audit.onResponse(write, response.getSucceeded(), response.getHeader().getRevision());
         if (response.getSucceeded()) {
             onPut(write.put.getKey(), response.getResponses(0).getResponsePut());
+            if (isBulk) {
+                BulkOperations.check(response.getResponsesList().getLast());
+            }
         }
     }
 
