@@ -34,6 +34,10 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-console</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-node</artifactId>
       <scope>test</scope>
     </dependency>

@@ -15,12 +15,14 @@ import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Codec;
 import io.grpc.DecompressorRegistry;
+import io.grpc.InsecureServerCredentials;
 import io.grpc.Server;
 import io.grpc.ServerCredentials;
 import io.grpc.ServerInterceptors;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
 import io.grpc.protobuf.services.ProtoReflectionServiceV1;
 import io.grpc.util.MutableHandlerRegistry;
@@ -32,6 +34,7 @@ import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -226,7 +229,7 @@ public final class RpcServer implements AutoCloseable {
                                 keepAlive)
                         .decompressorRegistry(NO_DECOMPRESSORS)
                         .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
-                        .fallbackHandlerRegistry(internalServices);
+                        .fallbackHandlerRegistry(new WrongPortResponder(internalServices));
         for (BindableService service :
                 List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
             ServerServiceDefinition definition = bind(service, MAX_BUILT_IN_MESSAGE_BYTES, access);
@@ -250,7 +253,12 @@ public final class RpcServer implements AutoCloseable {
                         keepAlive,
                         environment.clock().monotonicClock(),
                         access.isEnabled());
-        builder.channelFactory(connections.listenChannels(tls == null ? _ -> {} : tls::add, true))
+        Consumer<Channel> withoutGuard =
+                environment.serverCredentials() instanceof InsecureServerCredentials
+                        ? WrongPortResponder::addTo
+                        : _ -> {};
+        builder.channelFactory(
+                        connections.listenChannels(tls == null ? withoutGuard : tls::add, true))
                 .addTransportFilter(connections.lookup());
         InboundMemoryLimiter memory =
                 new InboundMemoryLimiter(

@@ -4,18 +4,24 @@ import com.google.common.cache.CacheBuilder;
 import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.console.cluster.ClusterCache;
 import io.flaredb.console.cluster.ClusterOverview;
 import io.flaredb.console.cluster.RegionBrowser;
 import io.flaredb.console.keys.ChangeFeedRegistry;
 import io.flaredb.console.keys.ConsoleUser;
+import io.flaredb.console.keys.EtcdBrowser;
+import io.flaredb.console.keys.EtcdBrowserProvider;
 import io.flaredb.console.keys.KeyBrowser;
 import io.flaredb.console.keys.LeaseBrowser;
 import io.flaredb.console.keys.LockSearch;
 import io.flaredb.rpc.auth.CallerIdentity;
 import java.time.Duration;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.ServiceLoader;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -43,6 +49,8 @@ final class ConsoleBackend implements AutoCloseable {
     private final ScheduledExecutorService sweeper =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().name("console-sweeper").daemon().factory());
+    private final Optional<EtcdBrowserProvider> etcd =
+            ServiceLoader.load(EtcdBrowserProvider.class).findFirst();
     private volatile boolean closed;
 
     ConsoleBackend(Function<CallerIdentity, FlareDb> connector) {
@@ -68,6 +76,9 @@ final class ConsoleBackend implements AutoCloseable {
 
     /** Returns the response, which {@link ConsoleJson} can encode. */
     Object execute(ConsoleOperation operation, ConsoleUser user, JsonRequest request) {
+        if (request.has("etcd")) {
+            return browseEtcd(operation, user, request);
+        }
         KeyBrowser keys = new KeyBrowser(user, request.flag("raw"));
         return switch (operation) {
             case SESSION -> user.describe();
@@ -81,6 +92,10 @@ final class ConsoleBackend implements AutoCloseable {
                                                     request.index("count"),
                                                     request.index("page"),
                                                     request.flag("unhealthy")));
+            case SPACES ->
+                    Namespace.namesAt(
+                            user.db().cluster().regions().stream()
+                                    .map(each -> each.range().startInclusive()));
             case KEYS -> keys.list(request.range());
             case GET -> keys.get(request.bytes("key"));
             case PUT ->
@@ -96,6 +111,25 @@ final class ConsoleBackend implements AutoCloseable {
                             .list(request.has("after") ? request.lease("after") : null);
             case LEASE -> new LeaseBrowser(user).inspect(request.lease("id"));
             case LOCKS -> LockSearch.run(user, request.range());
+        };
+    }
+
+    private Object browseEtcd(ConsoleOperation operation, ConsoleUser user, JsonRequest request) {
+        EtcdBrowserProvider provider =
+                etcd.orElseThrow(() -> new InvalidRequestException("this server has no etcd API"));
+        EtcdBrowser browser =
+                request.field(
+                        "etcd",
+                        "the name of a key space",
+                        name -> provider.open(user, client(CallerIdentity.NODE), name));
+        return switch (operation) {
+            case KEYS -> browser.keys(request.range());
+            case GET -> browser.get(request.bytes("key"));
+            case LEASES -> browser.leases(request.has("after") ? request.etcdLease("after") : 0);
+            case LEASE -> browser.lease(request.etcdLease("id"));
+            default ->
+                    throw new InvalidRequestException(
+                            "the console only reads the keys and leases of an etcd key space; use etcdctl");
         };
     }
 

@@ -7,6 +7,7 @@ enum ConsoleOperation {
     SESSION,
     OVERVIEW,
     REGIONS,
+    SPACES,
     KEYS,
     GET,
     PUT,

@@ -63,6 +63,10 @@ record JsonRequest(JsonObject fields) {
         return field(name, "32 hexadecimal digits", LeaseId::parse);
     }
 
+    long etcdLease(String name) {
+        return field(name, "up to 16 hexadecimal digits", text -> Long.parseUnsignedLong(text, 16));
+    }
+
     @Nullable UUID feed() {
         return has("feed") ? field("feed", "a UUID", UUID::fromString) : null;
     }
@@ -85,7 +89,7 @@ record JsonRequest(JsonObject fields) {
         return seconds == 0 ? Expiry.none() : Expiry.after(Duration.ofSeconds(seconds));
     }
 
-    private <T> T field(String name, String allowed, Function<String, T> parser) {
+    <T> T field(String name, String allowed, Function<String, T> parser) {
         if (!(fields.get(name) instanceof JsonPrimitive value)) {
             throw new InvalidRequestException(
                     "%s is required; it must be %s".formatted(name, allowed));

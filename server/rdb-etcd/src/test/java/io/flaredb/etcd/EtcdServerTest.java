@@ -41,6 +41,10 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
@@ -114,6 +118,24 @@ class EtcdServerTest {
         }
         assertThat(entries(space.kv().range(get("apart").build()).getKvsList()))
                 .containsExactly("apart=first");
+    }
+
+    @Test
+    void callToTheNativePortNamesTheFlag() throws Exception {
+        HostAndPort address = space.cluster().store().address();
+        ManagedChannel channel = TestKeySpace.connect(address);
+        var post =
+                HttpRequest.newBuilder(URI.create("http://" + address + "/v3/kv/range"))
+                        .POST(HttpRequest.BodyPublishers.ofString("{}"))
+                        .build();
+        try (HttpClient http = HttpClient.newHttpClient()) {
+            assertThatThrownBy(() -> KVGrpc.newBlockingStub(channel).range(get("a").build()))
+                    .hasMessageContainingAll("UNIMPLEMENTED", "--etcd-addr");
+            assertThat(http.send(post, HttpResponse.BodyHandlers.ofString()).body())
+                    .contains("--etcd-addr");
+        } finally {
+            channel.shutdownNow();
+        }
     }
 
     @Test

@@ -106,7 +106,7 @@ class ArchitectureTest {
         "embedded, 'bytes proto net rpc storage pd server client'",
         "console, 'bytes net rpc client'",
         "node,     'bytes proto net rpc storage pd server console'",
-        "etcd,     'bytes proto net rpc storage raft kv server client'",
+        "etcd,     'bytes proto net rpc storage raft kv server client console'",
         "bench,    'bytes client'",
         "cli,      'bytes proto net cert rpc storage pd server client embedded node etcd bench'"
     })

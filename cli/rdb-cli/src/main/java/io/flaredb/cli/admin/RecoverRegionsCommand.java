@@ -1,10 +1,10 @@
 package io.flaredb.cli.admin;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.RegionBoundary;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
@@ -45,8 +45,8 @@ final class RecoverRegionsCommand extends ClientCommand {
 
     record RegionPlanJson(
             Uint64 id,
-            Bytes startKey,
-            Bytes endKey,
+            RegionBoundary startKey,
+            RegionBoundary endKey,
             Uint64 store,
             boolean keepsData,
             long lastLogIndex,
@@ -143,8 +143,8 @@ final class RecoverRegionsCommand extends ClientCommand {
     private static RegionPlanJson json(RegionPlan region) {
         return new RegionPlanJson(
                 new Uint64(region.regionId()),
-                region.range().startInclusive(),
-                region.range().endExclusive(),
+                new RegionBoundary(region.range().startInclusive()),
+                new RegionBoundary(region.range().endExclusive()),
                 new Uint64(region.storeId()),
                 region.keepsData(),
                 region.lastLogIndex(),

@@ -2,12 +2,14 @@ package io.flaredb.cli.admin;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.kv.RangeOptions;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.RegionBoundary;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
@@ -41,8 +43,9 @@ public final class RegionCommand extends CommandGroup {
 
     record RegionJson(
             Uint64 id,
-            Bytes startKey,
-            Bytes endKey,
+            RegionBoundary startKey,
+            RegionBoundary endKey,
+            @Nullable String etcdKeySpace,
             Uint64 confVersion,
             Uint64 version,
             List<Uint64> stores,
@@ -128,10 +131,12 @@ public final class RegionCommand extends CommandGroup {
 
     private static RegionJson json(RegionInfo region) {
         OptionalLong leader = region.leaderStoreId();
+        Namespace keySpace = Namespace.startingAt(region.range().startInclusive());
         return new RegionJson(
                 new Uint64(region.id()),
-                region.range().startInclusive(),
-                region.range().endExclusive(),
+                new RegionBoundary(region.range().startInclusive()),
+                new RegionBoundary(region.range().endExclusive()),
+                keySpace == null ? null : keySpace.name(),
                 new Uint64(region.epoch().confVersion()),
                 new Uint64(region.epoch().version()),
                 region.peerStoreIds().stream().map(Uint64::new).toList(),
@@ -190,9 +195,8 @@ public final class RegionCommand extends CommandGroup {
         table.lines().forEach(output::line);
     }
 
-    /** Ignores {@code --encoding}, because the table must be able to show any key. */
     static String bound(Bytes key) {
-        return key.isEmpty() ? "-" : key.toString();
+        return new RegionBoundary(key).toString();
     }
 
     /** Rounds up, so that only an idle region shows 0. */

@@ -3,6 +3,7 @@ package io.flaredb.cli.export;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.kv.RangeOptions;
 import io.flaredb.cli.output.CommandException;
@@ -22,6 +23,7 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Executors;
@@ -36,7 +38,8 @@ import picocli.CommandLine.Parameters;
         name = "export",
         description = "Print raw and CAS keys from one snapshot as JSON Lines.",
         footer = {
-            "%nWithout a range, all keys are exported. Keys that belong to a lease are skipped.",
+            "%nWithout a range, all raw and CAS keys are exported. Keys that belong to a lease are skipped.",
+            "etcd key spaces are omitted; use 'etcdctl snapshot save' or 'flaredb backup'.",
             "%nExample: copy a prefix to another cluster",
             "  flaredb export --prefix app/ | flaredb import --endpoints other:2379"
         })
@@ -58,6 +61,9 @@ public final class ExportCommand extends ClientCommand {
     @Override
     protected ExitCode run(FlareDb db, Output output) {
         KeyRange range = rangeOptions.toRange(options);
+        List<String> keySpaces =
+                Namespace.namesAt(
+                        db.cluster().regions().stream().map(each -> each.range().startInclusive()));
         try {
             if (file.equals("-")) {
                 export(db, range, new CheckedStdout(options.environment().out()));
@@ -77,6 +83,11 @@ public final class ExportCommand extends ClientCommand {
         }
         if (skipped > 0) {
             output.diagnostic("keys skipped because they belong to a lease: " + skipped);
+        }
+        if (!keySpaces.isEmpty()) {
+            output.diagnostic(
+                    "etcd key spaces omitted: %s; use 'etcdctl snapshot save' or 'flaredb backup create'"
+                            .formatted(String.join(", ", keySpaces)));
         }
         return ExitCode.OK;
     }

@@ -19,6 +19,8 @@ public final class JsonFormat {
     /** Creates a format that writes keys and values in the given encoding. */
     public JsonFormat(Encoding encoding) {
         JsonSerializer<Bytes> bytes = (value, _, _) -> new JsonPrimitive(encoding.encode(value));
+        JsonSerializer<RegionBoundary> boundary =
+                (value, _, _) -> new JsonPrimitive(value.encode(encoding));
         JsonSerializer<Uint64> uint64 = (value, _, _) -> new JsonPrimitive(value.toString());
         gson =
                 new GsonBuilder()
@@ -26,6 +28,7 @@ public final class JsonFormat {
                         .serializeNulls()
                         .disableHtmlEscaping()
                         .registerTypeAdapter(Bytes.class, bytes)
+                        .registerTypeAdapter(RegionBoundary.class, boundary)
                         .registerTypeAdapter(Uint64.class, uint64)
                         .create();
     }

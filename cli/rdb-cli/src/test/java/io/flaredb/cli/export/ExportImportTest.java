@@ -4,6 +4,7 @@ import static io.flaredb.bytes.Bytes.utf8;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -48,6 +49,7 @@ class ExportImportTest {
                         "--data-dir=" + directory.resolve("data"),
                         "--pd-addr=127.0.0.1:0",
                         "--addr=127.0.0.1:0",
+                        "--etcd-addr=127.0.0.1:0",
                         "--initial-regions=m");
         db =
                 FlareDb.connect(
@@ -92,6 +94,16 @@ class ExportImportTest {
     }
 
     @Test
+    void exportAndRegionListNameTheEtcdKeySpaces() {
+        await().until(() -> db.cluster().regions().size() == 3);
+
+        assertThat(run("", "export").err()).contains("etcd key spaces omitted: default");
+        assertThat(run("", "region", "list").out()).contains("(etcd:default)");
+        assertThat(run("", "region", "list", "--output=json").out())
+                .contains("\"etcd_key_space\":\"default\"");
+    }
+
+    @Test
     void restoresBinaryValuesAndTtlsAcrossRegionsWithNewVersions() {
         byte[] largest = new byte[SizeLimits.MAX_VALUE_BYTES];
         new Random(1).nextBytes(largest);
@@ -99,7 +111,7 @@ class ExportImportTest {
         long version = db.cas().put(utf8("a"), Bytes.EMPTY, Expiry.after(Duration.ofHours(1)));
         db.cas().put(utf8("z"), utf8("permanent"));
         String file = directory.resolve("all.jsonl").toString();
-        assertThat(run("", "export", file)).isEqualTo(new CliRun(0, "entries exported: 3\n", ""));
+        assertThat(run("", "export", file).out()).isEqualTo("entries exported: 3\n");
         deleteAllKeys();
         db.cas().put(utf8("z"), utf8("newer"), Expiry.after(Duration.ofHours(1)));
         assertThat(run("", "export", file).err()).contains("already exists");

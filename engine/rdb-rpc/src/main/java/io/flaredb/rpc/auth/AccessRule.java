@@ -39,9 +39,13 @@ public enum AccessRule {
     /** The name under which PD members serve the Raft service. */
     public static final String PD_RAFT_SERVICE = "flaredb.raft.v1.PdRaft";
 
+    /** The name under which a server rejects the calls of etcd's clients. */
+    public static final String WRONG_PORT_METHOD = "etcdserverpb/WrongPort";
+
     private static final Map<String, AccessRule> BY_METHOD = new HashMap<>();
 
     static {
+        BY_METHOD.put(WRONG_PORT_METHOD, PUBLIC);
         PUBLIC.appliesTo(HealthGrpc.getCheckMethod(), HealthGrpc.getWatchMethod());
         AUTHENTICATED.appliesTo(
                 ServerReflectionGrpc.getServerReflectionInfoMethod(),

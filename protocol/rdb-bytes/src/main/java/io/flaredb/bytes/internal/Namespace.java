@@ -3,7 +3,9 @@ package io.flaredb.bytes.internal;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,12 +61,26 @@ public record Namespace(String type, String name, Bytes prefix) {
      * @throws IllegalArgumentException if there is none
      */
     public static Namespace withPrefix(Bytes prefix) {
-        Namespace found = containing(prefix);
-        if (found == null || found.prefix.size() != prefix.size()) {
+        Namespace found = startingAt(prefix);
+        if (found == null) {
             throw new IllegalArgumentException(
                     "key " + prefix + " is not the prefix of a namespace");
         }
         return found;
+    }
+
+    /** Returns the namespace that has exactly this prefix, or null if there is none. */
+    public static @Nullable Namespace startingAt(Bytes key) {
+        Namespace found = containing(key);
+        return found != null && found.prefix.size() == key.size() ? found : null;
+    }
+
+    /** Returns the names of the namespaces that start at region boundaries. */
+    public static List<String> namesAt(Stream<Bytes> boundaries) {
+        return boundaries
+                .flatMap(key -> Stream.ofNullable(startingAt(key)))
+                .map(Namespace::name)
+                .toList();
     }
 
     /**

@@ -2,6 +2,7 @@ package io.flaredb.console.cluster;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RequestRates;
@@ -157,8 +158,12 @@ public final class RegionBrowser {
     }
 
     private boolean isVisible(int index) {
-        return readable.stream()
-                .anyMatch(part -> !part.intersect(regions.get(index).range()).isEmpty());
+        // A role's prefixes also apply inside every etcd key space.
+        return (!readable.isEmpty()
+                        && Namespace.startingAt(regions.get(index).range().startInclusive())
+                                != null)
+                || readable.stream()
+                        .anyMatch(part -> !part.intersect(regions.get(index).range()).isEmpty());
     }
 
     private Row row(RegionInfo region) {
@@ -180,7 +185,9 @@ public final class RegionBrowser {
     }
 
     private @Nullable Bytes ifReadable(Bytes boundary) {
-        return boundary.isEmpty() || readable.stream().anyMatch(part -> part.contains(boundary))
+        return boundary.isEmpty()
+                        || Namespace.startingAt(boundary) != null
+                        || readable.stream().anyMatch(part -> part.contains(boundary))
                 ? boundary
                 : null;
     }

@@ -33,7 +33,7 @@ public record ConsoleUser(
         return range.isEmpty() ? List.of() : privileges.readableParts(range);
     }
 
-    FlareDb db() {
+    public FlareDb db() {
         return client.get();
     }
 }

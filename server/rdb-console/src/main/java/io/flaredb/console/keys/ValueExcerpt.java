@@ -9,11 +9,11 @@ public record ValueExcerpt(Bytes start, int sizeBytes) {
     /** The pages can edit values up to this size. In Base64, it fits into an HTTP request. */
     private static final int EDITOR_BYTES = 64 * 1024;
 
-    static ValueExcerpt preview(Bytes value) {
+    public static ValueExcerpt preview(Bytes value) {
         return of(value, PREVIEW_BYTES);
     }
 
-    static ValueExcerpt forEditor(Bytes value) {
+    public static ValueExcerpt forEditor(Bytes value) {
         return of(value, EDITOR_BYTES);
     }
 

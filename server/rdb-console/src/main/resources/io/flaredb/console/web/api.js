@@ -78,3 +78,9 @@ export const useClusterView = (operation, request) =>
     [operation, request],
     (data) => (data ? POLL_MS : 250),
   );
+
+/** Returns the etcd key spaces as the options of a Select. */
+export function useEtcdSpaces(current) {
+  const names = useQuery("spaces", {}).data ?? [];
+  return Object.fromEntries([...names, current].filter(Boolean).map((name) => [`etcd:${name}`, `etcd: ${name}`]));
+}

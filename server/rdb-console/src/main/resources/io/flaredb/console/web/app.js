@@ -8,7 +8,7 @@ import { Leases } from "./leases.js";
 import { Locks } from "./locks.js";
 import { Overview } from "./overview.js";
 import { Regions } from "./regions.js";
-import { currentRoute, link } from "./route.js";
+import { currentRoute, link, linkInSpace } from "./route.js";
 
 const PAGES = { overview: Overview, regions: Regions, keys: Keys, leases: Leases, locks: Locks };
 const THEMES = { system: "Auto theme", light: "Light theme", dark: "Dark theme" };
@@ -55,7 +55,8 @@ function App() {
     addEventListener("unauthenticated", session.reload);
   }, []);
   useEffect(() => void (document.title = `${capitalize(page)} · FlareDB`), [page]);
-  const tab = (name) => html`<a href=${link(name)} aria-current=${name === page && "page"}>${capitalize(name)}</a>`;
+  const href = (name) => (name === "keys" || name === "leases" ? linkInSpace(name) : link(name));
+  const tab = (name) => html`<a href=${href(name)} aria-current=${name === page && "page"}>${capitalize(name)}</a>`;
   const content = (user) => html`<${PAGES[page]} params=${route.params} user=${user} />`;
   return html`
     <header class="top">

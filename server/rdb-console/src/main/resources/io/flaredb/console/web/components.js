@@ -2,7 +2,7 @@
 import { html, useLayoutEffect, useRef } from "./preact.js";
 import { escapeBytes, isTruncated, toHex, toText } from "./bytes.js";
 import { capitalize } from "./format.js";
-import { link, linkWith } from "./route.js";
+import { linkInSpace, linkWith } from "./route.js";
 
 export const Badge = ({ tone = "", children }) => html`<span class="badge ${tone}">${children}</span>`;
 
@@ -100,12 +100,13 @@ export function Facts({ items }) {
   return html`<dl>${present.map(([term, value]) => html`<div><dt>${term}</dt><dd>${value}</dd></div>`)}</dl>`;
 }
 
-export function KeyLink({ bytes, href = (key) => link("keys", { prefix: key, key }) }) {
+export function KeyLink({ bytes, href = (key) => linkInSpace("keys", { prefix: key, key }) }) {
   const key = escapeBytes(bytes);
   return html`<a class="key" href=${href(key)} title=${key}>${key}</a>`;
 }
 
-export const LeaseLink = ({ id }) => html`<a href=${link("leases", { id })} title=${id}>lease ${id.slice(0, 8)}</a>`;
+export const LeaseLink = ({ id }) =>
+  html`<a href=${linkInSpace("leases", { id })} title=${id}>lease ${id.slice(0, 8)}</a>`;
 
 export function Preview({ value }) {
   if (value.sizeBytes === 0) return html`<span class="muted">empty</span>`;

@@ -4,6 +4,7 @@ import { call, useQuery } from "./api.js";
 import { fromHex, fromText, isTruncated, toHex, toText, unescapeBytes } from "./bytes.js";
 import { Dialog, Empty, ErrorNotice, Facts, LeaseLink, Loaded, Toggle } from "./components.js";
 import { duration, integer, size } from "./format.js";
+import { etcdSpace } from "./route.js";
 
 const MAX_VALUE_BYTES = 64 * 1024;
 const ABSENT = "0";
@@ -115,6 +116,8 @@ function Editor({ name, entry, onDone }) {
   }
   const facts = {
     Version: exists && base.version,
+    "Create revision": base.createRevision,
+    "Mod revision": base.modRevision,
     Size: base !== NEW_KEY && base.value && size(base.value.sizeBytes),
     "Expires in": base.ttl !== undefined && duration(base.ttl),
     "Attached to": base.lease && html`<${LeaseLink} id=${base.lease} />`,
@@ -145,7 +148,7 @@ function Editor({ name, entry, onDone }) {
 }
 
 function ExistingKey({ name, raw, onDone }) {
-  const query = useQuery("get", { raw, key: unescapeBytes(name) });
+  const query = useQuery("get", { raw, etcd: etcdSpace(), key: unescapeBytes(name) });
   const content = (entry) =>
     entry ? html`<${Editor} name=${name} entry=${entry} onDone=${onDone} />` : html`<${Empty}>No such key.<//>`;
   return html`<${Loaded} query=${query}>${content}<//>`;

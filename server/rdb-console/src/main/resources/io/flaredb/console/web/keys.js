@@ -1,12 +1,12 @@
 // The keys page: a listing by prefix, and its live changes.
 import { html } from "./preact.js";
-import { POLL_MS, call, useLoader, useQuery } from "./api.js";
+import { POLL_MS, call, useEtcdSpaces, useLoader, useQuery } from "./api.js";
 import { escapeBytes, unescapeBytes } from "./bytes.js";
 import { Badge, Card, KeyLink, LeaseLink, Loaded, Pager, Preview } from "./components.js";
 import { SearchForm, Select, Table, Toggle } from "./components.js";
 import { KeyDialog } from "./editor.js";
 import { duration, size, timeOfDay } from "./format.js";
-import { linkWith, navigate } from "./route.js";
+import { etcdSpace, linkWith, navigate } from "./route.js";
 
 const SPACES = { cas: "CAS keys", raw: "Raw keys" };
 const FOLLOW_MS = 1_000;
@@ -26,7 +26,9 @@ const RAW_COLUMNS = [
   { title: "Value", style: "fill", cell: (row) => valueCell(row) ?? html`<span class="muted">not loaded</span>` },
   { title: "Size", style: "number", cell: ({ value }) => (value ? size(value.sizeBytes) : "–") },
 ];
-const CAS_COLUMNS = [...RAW_COLUMNS, VERSION, { title: "Expires", cell: expiry }];
+const EXPIRES = { title: "Expires", cell: expiry };
+const CAS_COLUMNS = [...RAW_COLUMNS, VERSION, EXPIRES];
+const ETCD_COLUMNS = [...RAW_COLUMNS, { title: "Revision", style: "number", cell: (row) => row.modRevision }, EXPIRES];
 const CHANGE_COLUMNS = [
   { title: "Time", cell: ({ time }) => time && timeOfDay(time) },
   { title: "Change", cell: ({ type }) => html`<${Badge} tone=${CHANGE_TONES[type]}>${type}<//>` },
@@ -60,12 +62,37 @@ function Changes({ prefix }) {
   return html`<${Loaded} query=${query}>${content}<//>`;
 }
 
+/** Returns the first etcd key space that has keys with a prefix, or null. */
+async function findEtcdSpace(prefix) {
+  for (const etcd of await call("spaces")) {
+    if ((await call("keys", { etcd, prefix })).rows.length > 0) return `etcd:${etcd}`;
+  }
+  return null;
+}
+
+/** Unless the user has chosen a key space, a search that finds no CAS key continues in those of etcd. */
+async function loadKeys(request, mayContinue) {
+  const page = location.hash;
+  const listing = await call("keys", request);
+  const space = mayContinue && listing.rows.length === 0 && (await findEtcdSpace(request.prefix).catch(() => null));
+  if (!space || location.hash !== page) return listing;
+  location.replace(linkWith({ space }));
+}
+
 export function Keys({ params, user }) {
+  const etcd = etcdSpace();
+  const spaces = { ...SPACES, ...useEtcdSpaces(etcd) };
   const raw = params.space === "raw";
-  const space = raw ? "raw" : "cas";
-  const follow = !raw && Boolean(params.follow);
-  const request = { raw, follow, prefix: unescapeBytes(params.prefix), from: unescapeBytes(params.from) };
-  const query = useQuery("keys", request, () => (follow ? POLL_MS : null));
+  const cas = !raw && !etcd;
+  const space = cas ? "cas" : params.space;
+  const follow = cas && Boolean(params.follow);
+  const request = { raw, etcd, follow, prefix: unescapeBytes(params.prefix), from: unescapeBytes(params.from) };
+  const isPlainSearch = Object.keys(params).every((name) => name === "prefix");
+  const query = useLoader(
+    () => loadKeys(request, isPlainSearch),
+    request,
+    () => (follow ? POLL_MS : null),
+  );
   function search(prefix) {
     navigate({ prefix, from: null });
     query.reload();
@@ -76,18 +103,18 @@ export function Keys({ params, user }) {
   }
   const selectSpace = (space) => navigate({ space, from: null });
   const scope = !user.readsAllKeys && html`<small>Only the keys that ${user.name} may read</small>`;
-  const empty = params.prefix ? `No keys start with “${params.prefix}”.` : `There are no ${raw ? "raw" : "CAS"} keys.`;
-  const columns = raw ? RAW_COLUMNS : CAS_COLUMNS;
+  const [kind, columns] = etcd ? ["etcd", ETCD_COLUMNS] : raw ? ["raw", RAW_COLUMNS] : ["CAS", CAS_COLUMNS];
+  const empty = params.prefix ? `No keys start with “${params.prefix}”.` : `There are no ${kind} keys.`;
   const content = ({ rows, next }) => html`
-    <${Card} title=${SPACES[space]} actions=${scope}>
+    <${Card} title=${spaces[space]} actions=${scope}>
       <${Table} label="Keys" columns=${columns} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />
     <//>
     <${Pager} name="from" current=${params.from} next=${next && escapeBytes(next)} />`;
   return html`
     <${SearchForm} label="Key prefix" value=${params.prefix} onSearch=${search}>
-      <${Select} label="Key space" options=${SPACES} value=${space} onChange=${selectSpace} />
-      ${!raw && html`<${Toggle} label="Follow live" checked=${follow} onChange=${(follow) => navigate({ follow })} />`}
-      ${!raw && html`<a class="button primary" href=${linkWith({ create: true })}>New key</a>`}
+      <${Select} label="Key space" options=${spaces} value=${space} onChange=${selectSpace} />
+      ${cas && html`<${Toggle} label="Follow live" checked=${follow} onChange=${(follow) => navigate({ follow })} />`}
+      ${cas && html`<a class="button primary" href=${linkWith({ create: true })}>New key</a>`}
     <//>
     ${follow && html`<${Changes} prefix=${request.prefix} />`}
     <${Loaded} query=${query}>${content}<//>

@@ -1,9 +1,9 @@
 // The leases page.
 import { html } from "./preact.js";
-import { useQuery } from "./api.js";
-import { Card, Dialog, Empty, Facts, KeyLink, Loaded, Pager, SearchForm, Table } from "./components.js";
+import { useEtcdSpaces, useQuery } from "./api.js";
+import { Card, Dialog, Empty, Facts, KeyLink, Loaded, Pager, SearchForm, Select, Table } from "./components.js";
 import { duration } from "./format.js";
-import { linkWith, navigate } from "./route.js";
+import { etcdSpace, linkWith, navigate } from "./route.js";
 
 const remaining = (lease) => html`
   <progress aria-label="Remaining" max=${lease.ttl} value=${lease.remaining} /> ${duration(lease.remaining)}`;
@@ -16,9 +16,9 @@ const COLUMNS = [
 ];
 const KEY_COLUMNS = [{ title: "Attached keys", cell: (key) => html`<${KeyLink} bytes=${key} />` }];
 
-function LeaseDialog({ id }) {
+function LeaseDialog({ etcd, id }) {
   // Inspecting a lease asks every region for its keys, so it is not repeated.
-  const query = useQuery("lease", { id });
+  const query = useQuery("lease", { etcd, id });
   function content(details) {
     if (!details) return html`<${Empty}>This lease has ended, or never existed.<//>`;
     const { lease, keys, hasMoreKeys } = details;
@@ -31,9 +31,9 @@ function LeaseDialog({ id }) {
     <${Dialog} title="Lease" onClose=${() => navigate({ id: null })}><${Loaded} query=${query}>${content}<//><//>`;
 }
 
-function LeaseList({ after }) {
+function LeaseList({ etcd, after }) {
   // Each listing is recorded in the audit log, so it is not repeated.
-  const query = useQuery("leases", { after });
+  const query = useQuery("leases", { etcd, after });
   const content = ({ rows, next }) => html`
     <${Card} title="Leases" actions=${html`<button onClick=${query.reload}>Refresh</button>`}>
       <${Table} label="Leases" columns=${COLUMNS} rows=${rows} rowKey=${(row) => row.id} empty="There are no leases." />
@@ -42,11 +42,21 @@ function LeaseList({ after }) {
   return html`<${Loaded} query=${query}>${content}<//>`;
 }
 
-export const Leases = ({ params, user }) => html`
-  <${SearchForm} label="Lease ID" onSearch=${(id) => navigate({ id: id.trim() })} />
-  ${
-    user.admin
-      ? html`<${LeaseList} after=${params.after} />`
-      : html`<${Empty}>Only administrators can list leases. Open your own by its ID, or from one of its keys.<//>`
-  }
-  ${params.id && html`<${LeaseDialog} id=${params.id} />`}`;
+export function Leases({ params, user }) {
+  const etcd = etcdSpace();
+  const spaces = { cas: "CAS keys", ...useEtcdSpaces(etcd) };
+  const select = (space) => navigate({ space, after: null });
+  return html`
+    <${SearchForm} label="Lease ID" onSearch=${(id) => navigate({ id: id.trim() })}>
+      ${
+        Object.keys(spaces).length > 1 &&
+        html`<${Select} label="Key space" options=${spaces} value=${etcd ? params.space : "cas"} onChange=${select} />`
+      }
+    <//>
+    ${
+      user.admin || etcd
+        ? html`<${LeaseList} etcd=${etcd} after=${params.after} />`
+        : html`<${Empty}>Only administrators can list leases. Open your own by its ID, or from one of its keys.<//>`
+    }
+    ${params.id && html`<${LeaseDialog} etcd=${etcd} id=${params.id} />`}`;
+}

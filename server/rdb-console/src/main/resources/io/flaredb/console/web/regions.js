@@ -10,7 +10,13 @@ import { linkWith, navigate } from "./route.js";
 const METRICS = { all: "Reads and writes", reads: "Reads", writes: "Writes" };
 const TONES = { HEALTHY: "good", UNDER_REPLICATED: "warn", UNAVAILABLE: "bad" };
 
-const boundary = (key, unbounded) => (key === undefined ? "(hidden)" : escapeBytes(key) || unbounded);
+const keySpaceAt = (key = "") => atob(key).match(/^\xff\xffext\/etcd\/([a-z0-9-]+)\/$/)?.[1];
+
+function boundary(key, unbounded) {
+  if (key === undefined) return "(hidden)";
+  return keySpaceAt(key) ? `(etcd: ${keySpaceAt(key)})` : escapeBytes(key) || unbounded;
+}
+
 const rangeText = ({ start, end }) => `${boundary(start, "(start)")} → ${boundary(end, "(end)")}`;
 
 function Load({ view: { times, bands }, metric }) {

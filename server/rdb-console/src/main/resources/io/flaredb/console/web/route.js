@@ -19,3 +19,9 @@ export function linkWith(changes) {
 export function navigate(changes) {
   location.hash = linkWith(changes);
 }
+
+/** Returns the name of the etcd key space that the page shows, if any. Its parameter is space=etcd:NAME. */
+export const etcdSpace = () => currentRoute().params.space?.match(/^etcd:(.+)$/)?.[1];
+
+/** Like link, but stays in the current etcd key space. */
+export const linkInSpace = (page, params) => link(page, { space: etcdSpace() && `etcd:${etcdSpace()}`, ...params });

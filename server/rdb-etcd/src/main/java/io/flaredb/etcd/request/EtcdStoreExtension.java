@@ -120,6 +120,7 @@ public final class EtcdStoreExtension implements StoreExtension {
             case IMPORT_STEP -> ImportOperations.step(call, request);
             case IMPORT_READ -> ImportOperations.read(engine, call, request.getImportRead());
             case SNAPSHOT_STEP -> snapshots.prepare(engine, call, request.getSnapshotStep());
+            case LEASE_PAGE -> reads.leasePage(request.getLeasePage());
             case LEASE_LEASES -> reads.leases();
             case STATE -> reads.state();
             case STATUS -> new MaintenanceReads(engine, reads).status();

@@ -13,6 +13,8 @@ import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.LeaseLeasesResponse;
+import io.flaredb.etcd.proto.LeasePage;
+import io.flaredb.etcd.proto.LeasePageRequest;
 import io.flaredb.etcd.proto.LeaseStatus;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
@@ -32,6 +34,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
+import java.util.function.Predicate;
 
 /** Builds the read operations for one request to a key space. */
 final class KeySpaceReads {
@@ -39,6 +42,7 @@ final class KeySpaceReads {
     /** The read pool is sized for responses of about this size. */
     private static final int ORDINARY_BYTES = 4 << 20;
 
+    private static final int MAX_LEASE_PAGE = 100;
     private static final int LISTED_LEASE_BYTES = 28;
 
     private static final int LISTED_KEY_BYTES = 48;
@@ -96,11 +100,7 @@ final class KeySpaceReads {
                             LeaseTimeToLiveResponse.newBuilder().setID(request.getID()).setTTL(-1);
                     LeaseRecord lease = reader.liveLease(request.getID());
                     if (lease != null) {
-                        long remaining =
-                                lease.deadline().equals(MvccReader.NOT_STARTED)
-                                        ? lease.ttlMillis()
-                                        : lease.deadline()
-                                                .remainingMillis(region.clock().nowMillis());
+                        long remaining = remainingMillis(lease, region);
                         response.setTTL(
                                         TimeUnit.MILLISECONDS.toSeconds(
                                                 Math.min(remaining, lease.ttlMillis() - 1)))
@@ -108,30 +108,71 @@ final class KeySpaceReads {
                     }
                     if (lease != null && request.getKeys()) {
                         checkNoPendingWrite(state); // attachments have no revisions
-                        addKeys(reader, lease, response, responseBytes);
+                        scanReadableKeys(
+                                reader,
+                                request.getID(),
+                                lease,
+                                key -> {
+                                    responseBytes.accept((long) key.size() + LISTED_KEY_BYTES);
+                                    response.addKeys(key);
+                                    return true;
+                                });
                     }
                     return KeySpaceResponse.newBuilder().setLeaseTimeToLive(response);
                 });
     }
 
-    private void addKeys(
-            MvccReader reader,
-            LeaseRecord lease,
-            LeaseTimeToLiveResponse.Builder response,
-            LongConsumer responseBytes) {
+    ExtensionOperation leasePage(LeasePageRequest request) {
+        int limit = Math.min(request.getLimit(), MAX_LEASE_PAGE);
+        return snapshotRead(
+                Permissions.NONE,
+                (reader, _, region, _) -> {
+                    var page = LeasePage.newBuilder();
+                    long first = request.getFromId();
+                    if (!request.getWithKeys()) {
+                        reader.scanLeases(
+                                first,
+                                (id, lease) ->
+                                        MvccReader.hasEnded(lease)
+                                                || !isAccessible(lease)
+                                                || page.addLeases(entryOf(id, lease, region))
+                                                                .getLeasesCount()
+                                                        < limit);
+                    } else if (reader.liveLease(first) instanceof LeaseRecord lease) {
+                        scanReadableKeys(
+                                reader,
+                                first,
+                                lease,
+                                key -> page.addKeys(key).getKeysCount() < limit);
+                        page.addLeases(entryOf(first, lease, region));
+                    }
+                    return KeySpaceResponse.newBuilder().setLeasePage(page);
+                });
+    }
+
+    private static LeasePage.Entry.Builder entryOf(long id, LeaseRecord lease, RegionPeer region) {
+        return LeasePage.Entry.newBuilder()
+                .setId(id)
+                .setTtlMs(lease.ttlMillis())
+                .setRemainingMs(remainingMillis(lease, region))
+                .setOwner(lease.owner());
+    }
+
+    private static long remainingMillis(LeaseRecord lease, RegionPeer region) {
+        return lease.deadline().equals(MvccReader.NOT_STARTED)
+                ? lease.ttlMillis()
+                : lease.deadline().remainingMillis(region.clock().nowMillis());
+    }
+
+    private void scanReadableKeys(
+            MvccReader reader, long id, LeaseRecord lease, Predicate<ByteString> visitor) {
         if (!isAccessible(lease)) {
-            call.auditDenial().accept("does not own the lease %x".formatted(response.getID()));
+            call.auditDenial().accept("does not own the lease %x".formatted(id));
             throw EtcdError.PERMISSION_DENIED.exception();
         }
         reader.scanAttachedKeys(
-                response.getID(),
-                key -> {
-                    if (call.isReadable().test(Bytes.wrap(key.toByteArray()))) {
-                        responseBytes.accept((long) key.size() + LISTED_KEY_BYTES);
-                        response.addKeys(key);
-                    }
-                    return true;
-                });
+                id,
+                key -> !call.isReadable().test(Bytes.wrap(key.toByteArray())) || visitor.test(key));
     }
 
     /**

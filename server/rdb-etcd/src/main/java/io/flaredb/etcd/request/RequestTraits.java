@@ -62,7 +62,7 @@ public final class RequestTraits {
             case PUT, DELETE_RANGE, TXN ->
                     isRead(request) ? KvMethod.EXTENSION_SCAN : KvMethod.EXTENSION_WRITE;
             case STATE, REQUEST_NOT_SET -> KvMethod.EXTENSION_GET;
-            case LEASE_TIME_TO_LIVE, LEASE_LEASES -> KvMethod.EXTENSION_SCAN;
+            case LEASE_TIME_TO_LIVE, LEASE_LEASES, LEASE_PAGE -> KvMethod.EXTENSION_SCAN;
             case COMPACT, LEASE_GRANT, LEASE_REVOKE, DUE_WORK -> KvMethod.EXTENSION_WRITE;
             case HISTORY, ENTRY_PAGE -> KvMethod.EXTENSION_SCAN;
             case LEASE_RENEWAL -> KvMethod.EXTENSION_RENEW;
@@ -86,7 +86,7 @@ public final class RequestTraits {
             case LEASE_REVOKE -> "EtcdLeaseRevoke";
             case LEASE_RENEWAL -> "EtcdLeaseKeepAlive";
             case LEASE_TIME_TO_LIVE -> "EtcdLeaseTimeToLive";
-            case LEASE_LEASES -> "EtcdLeaseLeases";
+            case LEASE_LEASES, LEASE_PAGE -> "EtcdLeaseLeases";
             case HISTORY -> "EtcdWatch";
             case STATUS, STATE -> "EtcdStatus";
             case ALARM -> "EtcdAlarm";

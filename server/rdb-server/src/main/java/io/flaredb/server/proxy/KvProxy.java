@@ -228,7 +228,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     }
 
     /** Returns the context that makes a region check the caller's permissions, not this store's. */
-    static RegionContext userOf(CallerIdentity caller) {
+    public static RegionContext userOf(CallerIdentity caller) {
         return caller.kind() == CallerIdentity.Kind.USER
                 ? RegionContext.newBuilder()
                         .setOnBehalfOf(caller.name())

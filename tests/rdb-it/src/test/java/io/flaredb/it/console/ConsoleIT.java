@@ -3,6 +3,7 @@ package io.flaredb.it.console;
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -10,8 +11,14 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.recipe.DistributedLock;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.testcerts.TestCertificates;
+import io.grpc.Grpc;
+import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -50,6 +57,7 @@ class ConsoleIT {
     private FlareDb db;
     private TestCertificates certificates;
     private String url;
+    private String etcdAddress;
     private String rootToken;
 
     @BeforeAll
@@ -63,6 +71,7 @@ class ConsoleIT {
                         "--data-dir=" + directory.resolve("data"),
                         "--addr=127.0.0.1:0",
                         "--http-addr=127.0.0.1:0",
+                        "--etcd-addr=127.0.0.1:0",
                         "--initial-regions=app/m,secret/boundary");
         dev =
                 FlareProcess.flaredb(
@@ -70,6 +79,7 @@ class ConsoleIT {
                                 .toArray(String[]::new));
         var ready = dev.awaitReady();
         url = "https://" + ready.after("http").split(",")[0] + "/";
+        etcdAddress = ready.after("etcd").split(",")[0];
         dev.awaitStderr("web console at " + url);
         db =
                 FlareDb.connect(
@@ -177,6 +187,59 @@ class ConsoleIT {
     }
 
     @Test
+    void browsesTheKeysAndLeasesOfAnEtcdKeySpace() throws IOException {
+        ManagedChannel etcd =
+                Grpc.newChannelBuilder(
+                                etcdAddress, certificates.client("root").channelCredentials())
+                        .build();
+        try {
+            for (int i = 10; i < 62; i++) {
+                LeaseGrpc.newBlockingStub(etcd)
+                        .leaseGrant(
+                                LeaseGrantRequest.newBuilder()
+                                        .setID(0xa00 + i)
+                                        .setTTL(600)
+                                        .build());
+                KVGrpc.newBlockingStub(etcd)
+                        .put(
+                                PutRequest.newBuilder()
+                                        .setKey(
+                                                ByteString.copyFromUtf8(
+                                                        (i < 61 ? "/registry/" : "app/") + i))
+                                        .setValue(ByteString.copyFromUtf8("pod " + i))
+                                        .setLease(0xa0a)
+                                        .build());
+            }
+        } finally {
+            etcd.shutdownNow();
+        }
+
+        browser.open(url + "#keys?prefix=/registry/");
+        browser.awaitText("/registry/10", "pod 10");
+        browser.screenshot("etcd-keys");
+        browser.press("Next page");
+        browser.awaitText("/registry/60");
+        browser.press("lease a0a");
+        browser.awaitText("Only the first 50 keys");
+        browser.press("/registry/11");
+        browser.awaitText("Mod revision", "read-only");
+        browser.open(url + "#leases?space=etcd:default");
+        browser.press("Next page");
+        browser.awaitText("a3c", "a3d");
+
+        signIn(db.auth().createToken("alice").token(), "alice");
+        browser.open(url + "#keys?space=etcd:default");
+        assertThat(browser.awaitText("app/61")).doesNotContain("/registry/");
+        browser.press("Leases");
+        browser.awaitText("There are no leases");
+        browser.open(url + "#keys?space=etcd:default&key=/registry/10");
+        assertThat(browser.awaitText("denied")).doesNotContain("pod 10");
+        browser.press("Close");
+        browser.press("Regions");
+        browser.awaitText("(etcd: default) → (end)");
+    }
+
+    @Test
     void aUserSeesNothingOutsideItsPrefix() throws Exception {
         IssuedToken token = db.auth().createToken("alice");
         db.raw().put(utf8("secret/raw"), utf8("secret"));
@@ -262,7 +325,7 @@ class ConsoleIT {
         browser.awaitText("needs attention", "2 of 3 nodes up", "Disconnected", "Warning");
         browser.screenshot("degraded");
         browser.press("Regions");
-        browser.awaitCount(".replica.down", 3);
+        browser.awaitCount(".replica.down", 4);
         browser.awaitCount(".heat canvas", 1);
         browser.press("Keys");
         browser.awaitText("app/visible");

@@ -12,11 +12,13 @@ import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.ExtensionResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import java.util.List;
 
 /**
  * Sends opaque requests to a namespace of an extension, with the routing, the retries and the
- * deduplication of a client. Only the administrative commands of extensions use it. Thread-safe.
+ * deduplication of a client. Only the administrative commands of extensions and the console use it.
+ * Thread-safe.
  */
 public final class ExtensionClient {
     private final Backend backend;
@@ -34,6 +36,14 @@ public final class ExtensionClient {
 
     /** Reads linearizably, and returns the payload of the response. */
     public ByteString read(Namespace namespace, ByteString payload) {
+        return read(namespace, payload, RegionContext.getDefaultInstance());
+    }
+
+    /**
+     * Like {@link #read(Namespace, ByteString)}, for a node that names the user on whose behalf it
+     * reads.
+     */
+    public ByteString read(Namespace namespace, ByteString payload, RegionContext user) {
         return FutureWaiter.read(
                 runner.start(deadline ->
                         backend.kv()
@@ -43,6 +53,7 @@ public final class ExtensionClient {
                                         region ->
                                                 request(namespace, payload)
                                                         .setContext(region.context())
+                                                        .mergeContext(user)
                                                         .build(),
                                         (region, response) -> response.getPayload(),
                                         deadline)));

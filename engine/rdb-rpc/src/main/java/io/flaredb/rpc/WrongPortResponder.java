@@ -1,0 +1,93 @@
+package io.flaredb.rpc;
+
+import com.google.protobuf.Empty;
+import io.flaredb.rpc.auth.AccessRule;
+import io.grpc.HandlerRegistry;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.ServerCall;
+import io.grpc.ServerMethodDefinition;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
+import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
+import io.grpc.netty.shaded.io.netty.channel.socket.DuplexChannel;
+import io.grpc.netty.shaded.io.netty.util.ReferenceCountUtil;
+import io.grpc.protobuf.ProtoUtils;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Tells the clients of etcd, which uses the same default port, where its API is. Thread-safe. */
+final class WrongPortResponder extends HandlerRegistry {
+    private static final String MESSAGE =
+            "flaredb: this port serves FlareDB's own gRPC API; for the etcd API, start the node with --etcd-addr and connect to that address";
+
+    private static final List<String> ETCD_PACKAGES =
+            List.of("etcdserverpb.", "v3lockpb.", "v3electionpb.");
+
+    /** Stands for all methods, so that a caller cannot create time series. */
+    private static final ServerMethodDefinition<Empty, Empty> REJECTION =
+            ServerMethodDefinition.create(
+                    MethodDescriptor.newBuilder(
+                                    ProtoUtils.marshaller(Empty.getDefaultInstance()),
+                                    ProtoUtils.marshaller(Empty.getDefaultInstance()))
+                            .setType(MethodDescriptor.MethodType.UNKNOWN)
+                            .setFullMethodName(AccessRule.WRONG_PORT_METHOD)
+                            .build(),
+                    (call, _) -> {
+                        call.close(Status.UNIMPLEMENTED.withDescription(MESSAGE), new Metadata());
+                        return new ServerCall.Listener<>() {};
+                    });
+
+    private final HandlerRegistry others;
+
+    WrongPortResponder(HandlerRegistry others) {
+        this.others = others;
+    }
+
+    @Override
+    public @Nullable ServerMethodDefinition<?, ?> lookupMethod(
+            String name, @Nullable String authority) {
+        return ETCD_PACKAGES.stream().anyMatch(name::startsWith)
+                ? REJECTION
+                : others.lookupMethod(name, authority);
+    }
+
+    /**
+     * Makes a connection without TLS respond to HTTP/1 with an error in the format of etcd's
+     * gateway.
+     */
+    static void addTo(Channel channel) {
+        channel.pipeline()
+                .addLast(
+                        new ProtocolSniffer(
+                                RpcServer.HANDSHAKE_TIMEOUT, () -> List.of(new Http1Rejection())));
+    }
+
+    /** Discards the request. Closing before it has been read could discard the response too. */
+    private static final class Http1Rejection extends ChannelInboundHandlerAdapter {
+        @Override
+        public void handlerAdded(ChannelHandlerContext context) {
+            String body =
+                    "{\"error\":\"%1$s\",\"code\":12,\"message\":\"%1$s\"}".formatted(MESSAGE);
+            String response =
+                    String.join(
+                            "\r\n",
+                            "HTTP/1.1 501 Not Implemented",
+                            "Content-Type: application/json",
+                            "Content-Length: " + body.length(),
+                            "Connection: close",
+                            "",
+                            body);
+            context.writeAndFlush(Unpooled.copiedBuffer(response, StandardCharsets.US_ASCII))
+                    .addListener(_ -> ((DuplexChannel) context.channel()).shutdownOutput());
+        }
+
+        @Override
+        public void channelRead(ChannelHandlerContext context, Object input) {
+            ReferenceCountUtil.release(input);
+        }
+    }
+}

@@ -1,0 +1,149 @@
+package io.flaredb.etcd.console;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.factory.ExtensionClient;
+import io.flaredb.client.lease.Lease;
+import io.flaredb.console.keys.ConsoleUser;
+import io.flaredb.console.keys.EtcdBrowser;
+import io.flaredb.console.keys.EtcdBrowserProvider;
+import io.flaredb.console.keys.ValueExcerpt;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.LeasePage;
+import io.flaredb.etcd.proto.LeasePageRequest;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.server.proxy.KvProxy;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** Reads a key space for the web console, on behalf of its user. */
+public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespace namespace)
+        implements EtcdBrowser {
+    /** The service that the console loads. */
+    public static final class Factory implements EtcdBrowserProvider {
+        @Override
+        public EtcdBrowser open(ConsoleUser user, FlareDb asNode, String keySpace) {
+            return new KeySpaceBrowser(
+                    user, ExtensionClient.of(asNode), Namespace.of(KeySpaceLayout.TYPE, keySpace));
+        }
+    }
+
+    @Override
+    public KeyListing keys(KeyRange range) {
+        List<Key> rows = new ArrayList<>();
+        for (KeyRange part : user.readable(range)) {
+            var request =
+                    RangeRequest.newBuilder()
+                            .setKey(boundOf(part.startInclusive()))
+                            .setRangeEnd(boundOf(part.endExclusive()))
+                            .setLimit(PAGE_SIZE + 1L - rows.size());
+            KeySpaceResponse response = read(request);
+            boolean hasValues = response.getDeferredCount() == 0;
+            for (KeyValue each :
+                    (hasValues ? response : read(request.setKeysOnly(true)))
+                            .getRange()
+                            .getKvsList()) {
+                rows.add(
+                        keyOf(
+                                each,
+                                hasValues ? ValueExcerpt.preview(bytesOf(each.getValue())) : null));
+            }
+            if (rows.size() > PAGE_SIZE) {
+                return new KeyListing(rows.subList(0, PAGE_SIZE), rows.getLast().key());
+            }
+        }
+        return new KeyListing(rows, null);
+    }
+
+    @Override
+    public Optional<Key> get(Bytes key) {
+        return read(RangeRequest.newBuilder().setKey(ByteStrings.toProto(key)))
+                .getRange()
+                .getKvsList()
+                .stream()
+                .findFirst()
+                .map(each -> keyOf(each, ValueExcerpt.forEditor(bytesOf(each.getValue()))));
+    }
+
+    @Override
+    public LeaseListing leases(long afterId) {
+        List<Lease> leases = leasesOf(read(LeasePageRequest.newBuilder().setFromId(afterId + 1)));
+        return leases.size() > PAGE_SIZE
+                ? new LeaseListing(leases.subList(0, PAGE_SIZE), leases.get(PAGE_SIZE - 1).id())
+                : new LeaseListing(leases, null);
+    }
+
+    @Override
+    public Optional<LeaseDetails> lease(long id) {
+        LeasePage page = read(LeasePageRequest.newBuilder().setFromId(id).setWithKeys(true));
+        List<Bytes> keys =
+                page.getKeysList().stream().limit(PAGE_SIZE).map(KeySpaceBrowser::bytesOf).toList();
+        return leasesOf(page).stream()
+                .findFirst()
+                .map(lease -> new LeaseDetails(lease, keys, page.getKeysCount() > PAGE_SIZE));
+    }
+
+    private KeySpaceResponse read(RangeRequest.Builder range) {
+        return read(KeySpaceRequest.newBuilder().setRange(range));
+    }
+
+    private LeasePage read(LeasePageRequest.Builder page) {
+        return read(KeySpaceRequest.newBuilder().setLeasePage(page.setLimit(PAGE_SIZE + 1)))
+                .getLeasePage();
+    }
+
+    private KeySpaceResponse read(KeySpaceRequest.Builder request) {
+        KeySpaceResponse response =
+                Payloads.parse(
+                        KeySpaceResponse.parser(),
+                        cluster.read(
+                                namespace,
+                                request.build().toByteString(),
+                                KvProxy.userOf(user.identity())));
+        if (response.hasError()) {
+            throw new InvalidRequestException(response.getError().getMessage());
+        }
+        return response;
+    }
+
+    private static Key keyOf(KeyValue entry, @Nullable ValueExcerpt value) {
+        return new Key(
+                bytesOf(entry.getKey()),
+                entry.getVersion(),
+                entry.getCreateRevision(),
+                entry.getModRevision(),
+                value,
+                entry.getLease() == 0 ? null : Long.toHexString(entry.getLease()));
+    }
+
+    private static List<Lease> leasesOf(LeasePage page) {
+        return page.getLeasesList().stream()
+                .map(each ->
+                        new Lease(
+                                Long.toHexString(each.getId()),
+                                Duration.ofMillis(each.getTtlMs()),
+                                Duration.ofMillis(each.getRemainingMs()),
+                                each.getOwner()))
+                .toList();
+    }
+
+    private static ByteString boundOf(Bytes key) {
+        return key.isEmpty() ? KeySpaceLayout.ZERO_BYTE : ByteStrings.toProto(key);
+    }
+
+    private static Bytes bytesOf(ByteString bytes) {
+        return Bytes.wrap(bytes.toByteArray());
+    }
+}
