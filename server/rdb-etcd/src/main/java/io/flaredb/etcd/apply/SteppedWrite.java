@@ -59,13 +59,18 @@ final class SteppedWrite {
         PendingWrite rest = step(writesOf(plan));
         if (rest.getOperationsCount() > 0) {
             update.writer().putPendingWrite(rest);
+            // A deadline that stays in the past makes each step follow the last at once.
+            state.setWriteDeadlineMs(Math.max(1, update.regionTimeMillis() - 1));
         }
     }
 
     /** Executes the next step of the pending write. */
     void resume() {
-        update.writer().putPendingWrite(step(update.reader().pendingWrite()));
-        state.setWriteEndMs(update.regionTimeMillis());
+        PendingWrite rest = step(update.reader().pendingWrite());
+        update.writer().putPendingWrite(rest);
+        if (rest.getOperationsCount() == 0) {
+            state.clearWriteDeadlineMs().setWriteEndMs(update.regionTimeMillis());
+        }
     }
 
     /** Removes the overlap of deletions, so that a write scans each key at most once. */
@@ -129,8 +134,7 @@ final class SteppedWrite {
             }
         }
         update.allowance().use(costBytes);
-        state.setWriteDeadlineMs(
-                operations.isEmpty() ? 0 : Math.max(1, update.regionTimeMillis() - 1));
+
         if (operations.isEmpty() && position.ordinal() > 0) {
             state.setRevision(position.revision());
         }

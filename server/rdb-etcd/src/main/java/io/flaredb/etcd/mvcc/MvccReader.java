@@ -287,6 +287,20 @@ public final class MvccReader {
                 (_, stored) -> visitor.test(parse(KeyChange.parser(), stored)));
     }
 
+    /** Returns the number of changes in a revision that has not been swept. Needs a snapshot. */
+    int countChanges(long revision) {
+        int[] count = {0};
+        storage.scanBackward(
+                new KeyRange(
+                        layout.change(ChangePosition.startOf(revision)),
+                        layout.change(ChangePosition.after(revision))),
+                (_, last) -> {
+                    count[0] = parse(KeyChange.parser(), last).getOrdinal() + 1;
+                    return false;
+                });
+        return count[0];
+    }
+
     /** Returns whether the key space has never been changed. Every change stores the counters. */
     public boolean isUntouched() {
         return storage.get(layout.state()) == null;

@@ -116,7 +116,7 @@ public final class TxnRunner {
         if (request.hasPut()) {
             response.setPut(put(request.getPut()));
         } else if (request.hasDeleteRange()) {
-            response.setDeleteRange(delete(request.getDeleteRange()));
+            response.setDeleteRange(delete(request.getDeleteRange(), true));
         } else {
             response.setTxn(txn(plan));
         }
@@ -139,7 +139,8 @@ public final class TxnRunner {
                                 read(operation.getRequestRange()).setHeader(header()));
                 case REQUEST_PUT -> result.setResponsePut(put(operation.getRequestPut()));
                 case REQUEST_DELETE_RANGE ->
-                        result.setResponseDeleteRange(delete(operation.getRequestDeleteRange()));
+                        result.setResponseDeleteRange(
+                                delete(operation.getRequestDeleteRange(), false));
                 case REQUEST_TXN -> result.setResponseTxn(txn(nested.next()));
                 case REQUEST_NOT_SET -> {}
             }
@@ -166,14 +167,17 @@ public final class TxnRunner {
         return response.setHeader(header());
     }
 
-    private DeleteRangeResponse.Builder delete(DeleteRangeRequest request) {
+    private DeleteRangeResponse.Builder delete(DeleteRangeRequest request, boolean isAlone) {
         ChangePosition start = position;
         var response = DeleteRangeResponse.newBuilder();
         if (request.getPrevKv()) {
             response.addAllPrevKvs(previous(request.getKey(), request.getRangeEnd()));
         }
         if (writer == null) {
-            long count = entries.count(request.getKey(), request.getRangeEnd(), start);
+            long count =
+                    isAlone
+                            ? countDeleted(request)
+                            : entries.count(request.getKey(), request.getRangeEnd(), start);
             position =
                     new ChangePosition(start.revision(), Math.toIntExact(start.ordinal() + count));
         } else {
@@ -192,6 +196,15 @@ public final class TxnRunner {
             }
         }
         return response.setDeleted(position.ordinal() - start.ordinal()).setHeader(header());
+    }
+
+    /**
+     * Unless its range was empty, a deletion by itself has made all changes of the next revision.
+     */
+    private long countDeleted(DeleteRangeRequest request) {
+        List<KeyVersion> first = new ArrayList<>();
+        reader.scan(request.getKey(), request.getRangeEnd(), position, each -> !first.add(each));
+        return first.isEmpty() ? 0 : reader.countChanges(position.revision());
     }
 
     private List<KeyValue> previous(ByteString key, ByteString rangeEnd) {

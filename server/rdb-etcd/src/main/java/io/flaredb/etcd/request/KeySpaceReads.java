@@ -129,6 +129,7 @@ final class KeySpaceReads {
                 (reader, _, region, _) -> {
                     var page = LeasePage.newBuilder();
                     long first = request.getFromId();
+                    LeaseRecord selected = reader.liveLease(first);
                     if (!request.getWithKeys()) {
                         reader.scanLeases(
                                 first,
@@ -138,13 +139,13 @@ final class KeySpaceReads {
                                                 || page.addLeases(entryOf(id, lease, region))
                                                                 .getLeasesCount()
                                                         < limit);
-                    } else if (reader.liveLease(first) instanceof LeaseRecord lease) {
+                    } else if (selected != null) {
                         scanReadableKeys(
                                 reader,
                                 first,
-                                lease,
+                                selected,
                                 key -> page.addKeys(key).getKeysCount() < limit);
-                        page.addLeases(entryOf(first, lease, region));
+                        page.addLeases(entryOf(first, selected, region));
                     }
                     return KeySpaceResponse.newBuilder().setLeasePage(page);
                 });

@@ -102,7 +102,6 @@ final class RandomRequests {
                 .build();
     }
 
-    /** etcd crashes if a put keeps the value or lease of a key that its transaction has deleted. */
     /**
      * If a range fails a transaction on one etcd member, the others skip the range and apply it.
      */
@@ -110,6 +109,7 @@ final class RandomRequests {
         omitsRevisionsInTransactions = true;
     }
 
+    /** etcd crashes if a put keeps the value or lease of a key that its transaction has deleted. */
     private RangeRequest nestedRange() {
         return omitsRevisionsInTransactions ? range().toBuilder().clearRevision().build() : range();
     }
