@@ -216,12 +216,8 @@ public final class EtcdOptions {
             try {
                 tlsFiles.put(
                         name,
-                        TlsFiles.loadServer(
-                                ca,
-                                certificate,
-                                key,
-                                node.clock(),
-                                new DedicatedCertificateCheck(ca, certificate, node.files())));
+                        new DedicatedCertificateCheck(ca, certificate, node.files())
+                                .load(key, node.clock()));
             } catch (TlsFileException e) {
                 throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
             }

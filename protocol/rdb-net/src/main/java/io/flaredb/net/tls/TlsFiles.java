@@ -33,7 +33,7 @@ public final class TlsFiles {
     private static final System.Logger LOG = System.getLogger(TlsFiles.class.getName());
 
     private final List<Path> paths;
-    private final Consumer<TlsMaterial> check;
+    private Consumer<TlsMaterial> check; // guarded by this
     private final ReloadingKeyManager keyManager = new ReloadingKeyManager(this::reload);
     private final ReloadingTrustManager trustManager =
             new ReloadingTrustManager(this, keyManager::hasPresented, server -> true);
@@ -157,6 +157,11 @@ public final class TlsFiles {
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("the JVM does not support TLS", e);
         }
+    }
+
+    /** Adds a check that throws {@link TlsFileException} to reject a later version. */
+    public synchronized void addCheck(Consumer<TlsMaterial> further) {
+        check = check.andThen(further);
     }
 
     /** Returns the version in use, without reading the files. */

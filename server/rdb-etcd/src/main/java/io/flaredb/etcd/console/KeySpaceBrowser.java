@@ -14,6 +14,7 @@ import io.flaredb.console.keys.EtcdBrowserProvider;
 import io.flaredb.console.keys.ValueExcerpt;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.proto.EntryPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
@@ -51,6 +52,17 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
                             .setLimit(PAGE_SIZE + 1L - rows.size());
             KeySpaceResponse response = read(request);
             boolean hasValues = response.getDeferredCount() == 0;
+            if (!hasValues) { // releases the hold
+                var _ =
+                        read(
+                                KeySpaceRequest.newBuilder()
+                                        .setEntryPage(
+                                                EntryPageRequest.newBuilder()
+                                                        .setHold(response.getHold())
+                                                        .setEntries(
+                                                                response.getDeferred(0).toBuilder()
+                                                                        .clearCount())));
+            }
             for (KeyValue each :
                     (hasValues ? response : read(request.setKeysOnly(true)))
                             .getRange()

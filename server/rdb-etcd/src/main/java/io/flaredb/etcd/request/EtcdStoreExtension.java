@@ -105,7 +105,8 @@ public final class EtcdStoreExtension implements StoreExtension {
                 }
                 yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
             }
-            case LEASE_REVOKE -> leaseUpdate(request, call, Kind.DELETE);
+            case LEASE_REVOKE ->
+                    leaseUpdate(request, call, Kind.DELETE).waitingWhile(reads.pendingWriteCheck());
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
                 if (count > MAX_RENEWALS) {
@@ -170,14 +171,15 @@ public final class EtcdStoreExtension implements StoreExtension {
             return entries.transaction(permissions, request);
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
-        return update(permissions, request, call, kind, request.getIsExpensive(), call.payload());
+        return update(permissions, request, call, kind, request.getIsExpensive(), call.payload())
+                .waitingWhile(entries.reads().pendingWriteCheck());
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {
         return call.isAdmin() ? Permissions.NONE : RequestTraits.permissionsOf(request);
     }
 
-    private static ExtensionOperation leaseUpdate(
+    private static ExtensionOperation.Update leaseUpdate(
             KeySpaceRequest request, ExtensionCall call, Kind kind) {
         var caller = LeaseCaller.newBuilder().setUser(call.user()).setAdmin(call.isAdmin());
         return update(
@@ -189,7 +191,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 request.toBuilder().setCaller(caller).build().toByteString());
     }
 
-    private static ExtensionOperation update(
+    private static ExtensionOperation.Update update(
             Permissions permissions,
             KeySpaceRequest request,
             ExtensionCall call,
@@ -207,6 +209,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 new Command.Extension(
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
                 request.getIsExpensive(),
+                () -> false,
                 result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
     }

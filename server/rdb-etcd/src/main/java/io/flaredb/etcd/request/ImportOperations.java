@@ -56,6 +56,7 @@ final class ImportOperations {
                         true,
                         Bytes.wrap(call.payload().toByteArray())),
                 false,
+                () -> false,
                 result -> ByteStrings.toProto(result.retained()),
                 AdminActions.auditOf(request, call));
     }

@@ -33,6 +33,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.LongConsumer;
 import java.util.function.Predicate;
 
@@ -90,6 +91,19 @@ final class KeySpaceReads {
         if (MvccReader.hasPendingWrite(state)) {
             throw RegionErrors.serverIsBusy();
         }
+    }
+
+    /**
+     * Returns a check that never blocks, and does not retain the request. It may miss a pending
+     * write.
+     */
+    BooleanSupplier pendingWriteCheck() {
+        ExtensionStorage storage = engine.extensions();
+        Bytes key = layout.state();
+        return () -> {
+            byte[] state = storage.getFromMemory(key);
+            return state != null && MvccReader.hasPendingWrite(MvccReader.parseState(state));
+        };
     }
 
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
@@ -256,6 +270,13 @@ final class KeySpaceReads {
         KeySpaceState state = stateOf(storage, region);
         try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
+            if (MvccReader.hasPendingWrite(state)
+                    && Long.compareUnsigned(
+                                    engine.applyState(region.id()).versionBase(),
+                                    state.getVersionBase())
+                            > 0) {
+                throw RegionErrors.serverIsBusy(); // after a restore, the revision has yet to jump
+            }
             ByteLimit size =
                     ByteLimit.rejecting(
                             Payloads.MAX_RESPONSE_BYTES,

@@ -9,7 +9,10 @@ import io.flaredb.etcd.proto.DeferredEntries;
 import io.flaredb.etcd.proto.EntryPage;
 import io.flaredb.etcd.proto.EntryPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import java.io.IOException;
@@ -24,6 +27,22 @@ import org.jspecify.annotations.Nullable;
 final class EntryStream extends InputStream {
     /** A page exists as objects and encoded while it is built. */
     private static final int PAGE_COPIES = 2;
+
+    /**
+     * A page has its memory, and need not wait for the transport. It has no deadline, so it fails
+     * soon in an outage, and leaves that memory to other key spaces.
+     */
+    private record PageCall(RequestContext call) implements RequestContext {
+        @Override
+        public CallerIdentity caller() {
+            return call.caller();
+        }
+
+        @Override
+        public boolean isCancelled() {
+            return call.isCancelled();
+        }
+    }
 
     private final KeySpaceClient keySpace;
     private final PageMemory memory;
@@ -40,7 +59,7 @@ final class EntryStream extends InputStream {
             EntryPageRequest first) {
         this.keySpace = keySpace;
         this.memory = memory;
-        this.context = new PatientCall(context, true);
+        this.context = new PageCall(context);
         this.request = first.toBuilder();
     }
 
@@ -86,17 +105,17 @@ final class EntryStream extends InputStream {
 
     private EntryPage fetch() {
         DeferredEntries list = request.getEntries();
-        turn =
-                memory.acquire(
-                        context.caller(),
-                        PAGE_COPIES
-                                * Math.max(
-                                        RangeQuery.pageBytesOf(list.getRange()),
-                                        list.getLargestEntryBytes()));
+        long sizeBytes =
+                PAGE_COPIES
+                        * Math.max(
+                                RangeQuery.pageBytesOf(list.getRange()),
+                                list.getLargestEntryBytes());
         var read = KeySpaceRequest.newBuilder().setEntryPage(request).build();
-        // Only the leader can hold the history.
-        boolean usesReplica = list.getRange().getSerializable() && !keySpace.knowsLeader();
+        Deadline patience = Deadline.after(KvProxy.MAX_TIMEOUT);
         while (!context.isCancelled()) {
+            turn = memory.acquire(context.caller(), sizeBytes);
+            // Only the leader can hold the history.
+            boolean usesReplica = list.getRange().getSerializable() && !keySpace.knowsLeader();
             try {
                 EntryPage fetched =
                         (usesReplica
@@ -109,10 +128,17 @@ final class EntryStream extends InputStream {
                 }
                 return fetched;
             } catch (CompletionException e) {
-                if (!EtcdError.TOO_MANY_REQUESTS.isCauseOf(e)) {
+                close();
+                boolean isUnavailable =
+                        Status.fromThrowable(e).getCode() == Status.Code.UNAVAILABLE;
+                if (patience.isExpired()
+                        || !(isUnavailable || EtcdError.TOO_MANY_REQUESTS.isCauseOf(e))) {
                     throw e;
                 }
                 Futures.poll(() -> true).join();
+                if (isUnavailable && !list.getRange().getSerializable()) {
+                    keySpace.state(PatientCall.of(context)).join(); // waits without the memory
+                }
             }
         }
         throw new EtcdException(Status.CANCELLED);

@@ -9,11 +9,8 @@ import java.util.Objects;
 /**
  * The context of a request that may take long. Without a deadline, it gets the longest timeout
  * instead of the default one.
- *
- * @param isReserved whether the memory of its response is reserved, so that it need not wait for
- *     the transport
  */
-record PatientCall(RequestContext call, boolean isReserved) implements RequestContext {
+record PatientCall(RequestContext call) implements RequestContext {
     @Override
     public CallerIdentity caller() {
         return call.caller();
@@ -31,11 +28,11 @@ record PatientCall(RequestContext call, boolean isReserved) implements RequestCo
 
     @Override
     public boolean hasResponseCapacity() {
-        return isReserved || call.hasResponseCapacity();
+        return call.hasResponseCapacity();
     }
 
     /** Returns a context with a deadline unchanged. */
     static RequestContext of(RequestContext call) {
-        return call.remainingTime() == null ? new PatientCall(call, false) : call;
+        return call.remainingTime() == null ? new PatientCall(call) : call;
     }
 }

@@ -36,6 +36,7 @@ import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.etcd.request.EtcdStoreExtension;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.apply.KvStateMachine.CommittedEntry;
 import io.flaredb.kv.command.Command;
@@ -43,6 +44,8 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.rpc.ByteStrings;
+import io.flaredb.server.extension.ExtensionCall;
+import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageBatch;
@@ -250,6 +253,25 @@ class EtcdStateMachineTest {
         assertThatThrownBy(() -> applyEntry(request().setPut(put("x", "")).setIsExpensive(true)))
                 .isInstanceOf(BlockedException.class);
         putKeys(0, "x");
+    }
+
+    @Test
+    void leaderProposesNoPutWhileAWriteIsPending() {
+        putKeys(0, "a", "b", "c", "d");
+        var call =
+                new ExtensionCall(
+                        LAYOUT.namespace(),
+                        request().setPut(put("x", "")).build().toByteString(),
+                        "",
+                        true,
+                        _ -> true,
+                        _ -> {});
+        var put = (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
+
+        applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
+        assertThat(put.mustWait().getAsBoolean()).isTrue();
+        finishWrite();
+        assertThat(put.mustWait().getAsBoolean()).isFalse();
     }
 
     @Test

@@ -6,6 +6,7 @@ import io.flaredb.net.tls.TlsMaterial;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.cert.X509Certificate;
+import java.time.InstantSource;
 import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -23,8 +24,21 @@ public record DedicatedCertificateCheck(
     public void accept(TlsMaterial material) {
         TlsFiles.checkValidity(
                 certificateFile, List.of(material.chain().getFirst()), material.clock().instant());
-        List<X509Certificate> trusted =
-                cluster == null ? List.of() : cluster.current().authorities();
+        if (cluster != null) {
+            checkSeparate(material, cluster.current().authorities());
+        }
+    }
+
+    /** Loads the port's files. From then on, the cluster's files cannot add its CA either. */
+    public TlsFiles load(Path keyFile, InstantSource clock) {
+        TlsFiles files = TlsFiles.loadServer(caFile, certificateFile, keyFile, clock, this);
+        if (cluster != null) {
+            cluster.addCheck(next -> checkSeparate(files.current(), next.authorities()));
+        }
+        return files;
+    }
+
+    private void checkSeparate(TlsMaterial material, List<X509Certificate> trusted) {
         for (X509Certificate ca : material.authorities()) {
             if (trusted.stream().anyMatch(each -> isTrustedThrough(ca, each))) {
                 throw new TlsFileException(

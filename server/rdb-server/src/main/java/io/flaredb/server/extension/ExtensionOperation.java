@@ -11,6 +11,7 @@ import io.grpc.Status;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -58,13 +59,20 @@ public sealed interface ExtensionOperation {
      *
      * @param isExpensive whether applying it may take long. A store proposes one such write of each
      *     user at a time.
+     * @param mustWait whether the state machine would block it now, so that proposing it would only
+     *     fill the log. It must not block.
      * @param audit describes an administrative action. Null for other writes.
      */
     record Update(
             Permissions permissions,
             Command.Extension command,
             boolean isExpensive,
+            BooleanSupplier mustWait,
             Function<CommandResult.Opaque, ByteString> response,
             @Nullable Function<CommandResult.Opaque, AuditEntry> audit)
-            implements ExtensionOperation {}
+            implements ExtensionOperation {
+        public Update waitingWhile(BooleanSupplier condition) {
+            return new Update(permissions, command, isExpensive, condition, response, audit);
+        }
+    }
 }

@@ -24,17 +24,23 @@ import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.StoreExtension;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** The entries of {@link KvOperations} that pass requests to extensions. Thread-safe. */
 final class ExtensionOperations {
+    private static final Duration BLOCKED_BACKOFF = Duration.ofMillis(100);
+
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
     private final RegionRouter router;
@@ -158,15 +164,12 @@ final class ExtensionOperations {
                     }
                     return responseOf(response.apply(opaque), prefix, router.findLed(prefix));
                 };
-        if (update.isExpensive()) {
+        if (update.isExpensive() || update.mustWait().getAsBoolean()) {
             return new KvOperation.Transact<>(
                     scope,
                     id,
                     writer ->
-                            expensiveWrites
-                                    .start(
-                                            caller.userName(),
-                                            () -> writer.writeOnce(update.command()))
+                            startInTurn(update, caller, () -> writer.writeOnce(update.command()))
                                     .thenApply(ResponseMapper::opaque)
                                     .thenApply(respond));
         }
@@ -186,6 +189,16 @@ final class ExtensionOperations {
                                     ? opaque
                                     : new CommandResult.Opaque(opaque.retained(), Bytes.EMPTY));
                 });
+    }
+
+    private <T> CompletableFuture<T> startInTurn(
+            ExtensionOperation.Update update,
+            CallerIdentity caller,
+            Supplier<CompletableFuture<T>> write) {
+        if (update.mustWait().getAsBoolean()) {
+            throw RegionErrors.serverIsBusy(BLOCKED_BACKOFF, "a large write is in progress");
+        }
+        return update.isExpensive() ? expensiveWrites.start(caller.userName(), write) : write.get();
     }
 
     private static ExtensionResponse responseOf(

@@ -109,11 +109,11 @@ final class RandomRequests {
         omitsRevisionsInTransactions = true;
     }
 
-    /** etcd crashes if a put keeps the value or lease of a key that its transaction has deleted. */
     private RangeRequest nestedRange() {
         return omitsRevisionsInTransactions ? range().toBuilder().clearRevision().build() : range();
     }
 
+    /** etcd crashes if a put keeps the value or lease of a key that its transaction has deleted. */
     TxnRequest txn() {
         return txn(2, !oneIn(3));
     }
