@@ -8,7 +8,7 @@ import io.flaredb.bytes.internal.Namespace;
  */
 public record RegionBoundary(Bytes key) {
     String encode(Encoding encoding) {
-        return encoding == Encoding.UTF8 && Namespace.startingAt(key) != null
+        return encoding == Encoding.UTF8 && Namespace.ALL.contains(key)
                 ? toString()
                 : encoding.encode(key);
     }
@@ -19,6 +19,10 @@ public record RegionBoundary(Bytes key) {
         Namespace keySpace = Namespace.startingAt(key);
         if (keySpace != null) {
             return "(%s:%s)".formatted(keySpace.type(), keySpace.name());
+        }
+        Namespace previous = Namespace.endingAt(key);
+        if (previous != null) {
+            return "(after-%s:%s)".formatted(previous.type(), previous.name());
         }
         return key.isEmpty() ? "-" : key.toString();
     }

@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.cli.output.CommandException;
@@ -96,9 +97,16 @@ class ExportImportTest {
     @Test
     void exportAndRegionListNameTheEtcdKeySpaces() {
         await().until(() -> db.cluster().regions().size() == 3);
+        db.cluster()
+                .splitRegion(
+                        Namespace.of("etcd", "default")
+                                .range()
+                                .endExclusive()); // as a restore does
+        await().until(() -> db.cluster().regions().size() == 4);
 
         assertThat(run("", "export").err()).contains("etcd key spaces omitted: default");
-        assertThat(run("", "region", "list").out()).contains("(etcd:default)");
+        assertThat(run("", "region", "list").out())
+                .contains("(etcd:default)", "(after-etcd:default)");
         assertThat(run("", "region", "list", "--output=json").out())
                 .contains("\"etcd_key_space\":\"default\"");
     }

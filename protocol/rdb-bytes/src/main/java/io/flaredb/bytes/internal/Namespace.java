@@ -75,6 +75,15 @@ public record Namespace(String type, String name, Bytes prefix) {
         return found != null && found.prefix.size() == key.size() ? found : null;
     }
 
+    /** Returns the namespace whose {@link #range} ends at this key, or null if there is none. */
+    public static @Nullable Namespace endingAt(Bytes key) {
+        Namespace found =
+                key.isEmpty()
+                        ? null
+                        : startingAt(key.slice(0, key.size() - 1).concat(Bytes.utf8("/")));
+        return found != null && found.range().endExclusive().equals(key) ? found : null;
+    }
+
     /** Returns the names of the namespaces that start at region boundaries. */
     public static List<String> namesAt(Stream<Bytes> boundaries) {
         return boundaries

@@ -10,11 +10,10 @@ import { linkWith, navigate } from "./route.js";
 const METRICS = { all: "Reads and writes", reads: "Reads", writes: "Writes" };
 const TONES = { HEALTHY: "good", UNDER_REPLICATED: "warn", UNAVAILABLE: "bad" };
 
-const keySpaceAt = (key = "") => atob(key).match(/^\xff\xffext\/etcd\/([a-z0-9-]+)\/$/)?.[1];
-
 function boundary(key, unbounded) {
   if (key === undefined) return "(hidden)";
-  return keySpaceAt(key) ? `(etcd: ${keySpaceAt(key)})` : escapeBytes(key) || unbounded;
+  const [, name, last] = atob(key).match(/^\xff\xffext\/etcd\/([a-z0-9-]+)([/0])$/) ?? [];
+  return name ? `(${last === "0" ? "after " : ""}etcd: ${name})` : escapeBytes(key) || unbounded;
 }
 
 const rangeText = ({ start, end }) => `${boundary(start, "(start)")} → ${boundary(end, "(end)")}`;

@@ -11,7 +11,8 @@ import java.util.function.BooleanSupplier;
 
 /**
  * Executes compactions. A compaction only raises the compact revision. The <i>sweep</i> then
- * deletes the superseded changes in small log entries, which the expiry scheduler proposes.
+ * deletes the superseded changes in small log entries, which the leader proposes with pauses in
+ * between.
  */
 final class HistorySweeper {
     /** Lets a write that is retried after a leader change still replay its response. */
@@ -19,9 +20,6 @@ final class HistorySweeper {
 
     /** The client waits for the sweep, but the watchers that keep up must read their events. */
     private static final long PHYSICAL_DELAY_MILLIS = 200;
-
-    /** Leaves the apply thread to the writes of clients. */
-    private static final long STEP_PAUSE_MILLIS = 50;
 
     private static final long POSTPONE_MILLIS = 500;
 
@@ -88,7 +86,7 @@ final class HistorySweeper {
                         : ChangePosition.of(changes.getLast()).next();
         state.setSweepRevision(next.revision())
                 .setSweepOrdinal(next.ordinal())
-                .setSweepDeadlineMs(isDone ? 0 : update.regionTimeMillis() + STEP_PAUSE_MILLIS);
+                .setSweepDeadlineMs(isDone ? 0 : update.regionTimeMillis() + 1);
         if (isDone) {
             state.clearSweepPostponedMs();
         }

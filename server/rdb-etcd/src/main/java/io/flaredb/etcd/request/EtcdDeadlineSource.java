@@ -31,6 +31,10 @@ import org.jspecify.annotations.Nullable;
  * by the storage keys of their records. Thread-safe.
  */
 record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
+    private interface SweepSchedule {
+        long nextStepMillis(Namespace namespace, long storedMillis);
+    }
+
     @Override
     public String kind() {
         return "etcd";
@@ -38,6 +42,11 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
 
     @Override
     public Runnable subscribe(RegionPeer region, ChangeListener listener) {
+        Map<Namespace, SweepPacer> pacers = new HashMap<>();
+        SweepSchedule paced =
+                (namespace, stored) ->
+                        pacers.computeIfAbsent(namespace, _ -> new SweepPacer())
+                                .pace(stored, region.clock()::nowMillis);
         ExpiryObserver observer =
                 new ExpiryObserver() {
                     @Override
@@ -53,7 +62,7 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
                                             || layout.isState(change.key()))) {
                                 listener.update(
                                         change.key(),
-                                        deadlineOf(layout, change.key(), change.stored()));
+                                        deadlineOf(layout, change.key(), change.stored(), paced));
                             }
                         }
                     }
@@ -69,7 +78,8 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
                 : null;
     }
 
-    private static long deadlineOf(KeySpaceLayout layout, Bytes key, byte @Nullable [] stored) {
+    private static long deadlineOf(
+            KeySpaceLayout layout, Bytes key, byte @Nullable [] stored, SweepSchedule sweeps) {
         if (stored == null) {
             return NEVER;
         }
@@ -81,7 +91,7 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
             return state.getWriteDeadlineMs();
         }
         long sweepMillis = state.getSweepDeadlineMs();
-        return sweepMillis == 0 ? NEVER : sweepMillis;
+        return sweepMillis == 0 ? NEVER : sweeps.nextStepMillis(layout.namespace(), sweepMillis);
     }
 
     /** A page has deadlines of only the first key space in the range. */
@@ -102,7 +112,7 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
                         new KeyRange(layout.leases().startInclusive(), layout.state().next())),
                 (key, stored) -> {
                     if (layout.isLease(key) || layout.isState(key)) {
-                        each.accept(key, deadlineOf(layout, key, stored));
+                        each.accept(key, deadlineOf(layout, key, stored, (_, millis) -> millis));
                     }
                     keys.add(key);
                     return keys.size() < limit;

@@ -449,7 +449,8 @@ class EtcdStateMachineTest {
         timeMillis += 3_001;
         apply(compact(4));
 
-        while (state().getSweepDeadlineMs() != 0 && state().getSweepDeadlineMs() < timeMillis) {
+        while (state().getSweepDeadlineMs() != 0
+                && state().getSweepDeadlineMs() <= timeMillis + 1) {
             apply(sweep());
         }
 
