@@ -7,6 +7,7 @@ import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerCall;
 import io.grpc.ServerMethodDefinition;
+import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
@@ -45,6 +46,11 @@ final class WrongPortResponder extends HandlerRegistry {
 
     WrongPortResponder(HandlerRegistry others) {
         this.others = others;
+    }
+
+    @Override
+    public List<ServerServiceDefinition> getServices() {
+        return others.getServices();
     }
 
     @Override
