@@ -111,7 +111,7 @@ final class EntryStream extends InputStream {
                                 RangeQuery.pageBytesOf(list.getRange()),
                                 list.getLargestEntryBytes());
         var read = KeySpaceRequest.newBuilder().setEntryPage(request).build();
-        Deadline patience = Deadline.after(KvProxy.MAX_TIMEOUT);
+        Deadline deadline = Deadline.after(KvProxy.MAX_TIMEOUT);
         while (!context.isCancelled()) {
             turn = memory.acquire(context.caller(), sizeBytes);
             // Only the leader can hold the history.
@@ -131,7 +131,7 @@ final class EntryStream extends InputStream {
                 close();
                 boolean isUnavailable =
                         Status.fromThrowable(e).getCode() == Status.Code.UNAVAILABLE;
-                if (patience.isExpired()
+                if (deadline.isExpired()
                         || !(isUnavailable || EtcdError.TOO_MANY_REQUESTS.isCauseOf(e))) {
                     throw e;
                 }
