@@ -2,6 +2,7 @@ package io.flaredb.raft.transport;
 
 import com.google.protobuf.Message;
 import io.flaredb.shaded.jraft.Node;
+import io.flaredb.shaded.jraft.entity.RaftOutter.EntryMeta;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.rpc.RaftServerService;
 import io.flaredb.shaded.jraft.rpc.RpcRequestClosure;
@@ -9,6 +10,7 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import io.flaredb.shaded.jraft.rpc.impl.core.NodeRequestProcessor;
 import io.flaredb.shaded.jraft.util.RpcFactoryHelper;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -68,7 +70,36 @@ final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesReque
                             "too many entries are waiting to be applied");
         }
         // null if the response is asynchronous
-        return group.handleAppendEntriesRequest(request, done);
+        Message response = group.handleAppendEntriesRequest(request, done);
+        if (response instanceof AppendEntriesResponse rejection
+                && !rejection.getSuccess()
+                && rejection.hasLastLogIndex()) {
+            long appliedIndex = ((Node) group).getLastAppliedLogIndex();
+            if (request.getPrevLogIndex() < appliedIndex) {
+                return group.handleAppendEntriesRequest(skipApplied(request, appliedIndex), done);
+            }
+        }
+        return response;
+    }
+
+    /**
+     * Removes the applied entries from a request. They are committed, so they match the leader's
+     * log. JRaft reports a mismatch if they are compacted, and a leader with an older snapshot than
+     * this replica's would retry forever.
+     */
+    static AppendEntriesRequest skipApplied(AppendEntriesRequest request, long appliedIndex) {
+        AppendEntriesRequest.Builder rest = request.toBuilder().clearEntries();
+        if (request.getPrevLogIndex() + request.getEntriesCount() <= appliedIndex) {
+            return rest.setPrevLogIndex(0).setPrevLogTerm(0).clearData().build(); // always matches
+        }
+        int count = (int) (appliedIndex - request.getPrevLogIndex());
+        List<EntryMeta> applied = request.getEntriesList().subList(0, count);
+        long appliedBytes = applied.stream().mapToLong(EntryMeta::getDataLen).sum();
+        return rest.setPrevLogIndex(appliedIndex)
+                .setPrevLogTerm(applied.getLast().getTerm())
+                .addAllEntries(request.getEntriesList().subList(count, request.getEntriesCount()))
+                .setData(request.getData().substring(Math.toIntExact(appliedBytes)))
+                .build();
     }
 
     /**

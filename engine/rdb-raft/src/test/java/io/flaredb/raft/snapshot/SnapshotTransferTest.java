@@ -134,9 +134,8 @@ class SnapshotTransferTest {
         assertThat(store.fatal).isEmpty();
     }
 
-    @Test
-    void fetchesNewSnapshotAfterCrashBeforeMetadataIsSaved() {
-        startThree(64L << 20);
+    /** Returns the store ID of a stopped follower. */
+    private long interruptInstallBeforeMetadataIsSaved() {
         long behind = createLaggingFollower();
         TestStore broken = cluster.open(behind);
         PutStateMachine failing = new PutStateMachine(TestCluster.REGION, broken.engine);
@@ -144,6 +143,32 @@ class SnapshotTransferTest {
         broken.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, failing);
         await().atMost(TestCluster.DEADLINE).until(() -> !broken.fatal.isEmpty());
         cluster.stop(behind);
+        return behind;
+    }
+
+    @Test
+    void catchesUpAfterFetchingANewerSnapshotThanTheLeaderHas() {
+        startThree(64L << 20);
+        long behind = interruptInstallBeforeMetadataIsSaved();
+        long otherFollower = behind % 3 + 1;
+        cluster.putMany("in-snapshot", 100, VALUE); // several requests
+        cluster.awaitValue(otherFollower, "in-snapshot99", VALUE);
+        cluster.group(otherFollower).snapshot().join();
+        cluster.putMany("later", 3, VALUE);
+
+        TestStore store = cluster.open(behind);
+        PutStateMachine machine = new PutStateMachine(TestCluster.REGION, store.engine);
+        machine.lastKnownPeers = TestCluster.members(otherFollower).voters();
+        store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, machine);
+        cluster.awaitValue(behind, "in-snapshot99", VALUE);
+
+        awaitSameContents();
+    }
+
+    @Test
+    void fetchesNewSnapshotAfterCrashBeforeMetadataIsSaved() {
+        startThree(64L << 20);
+        long behind = interruptInstallBeforeMetadataIsSaved();
 
         TestStore store = cluster.open(behind);
         assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isTrue();

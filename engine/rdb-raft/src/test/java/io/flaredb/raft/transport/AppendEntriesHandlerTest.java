@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.shaded.jraft.Node;
+import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.RaftOutter.EntryMeta;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import java.lang.reflect.Proxy;
@@ -38,5 +39,35 @@ class AppendEntriesHandlerTest {
             }
         }
         assertThat(acceptedBytes).isBetween(budgetBytes / 2, 2 * budgetBytes);
+    }
+
+    @Test
+    void skipsTheAppliedPartOfARequest() {
+        assertThat(AppendEntriesHandler.skipApplied(requestAfter(10, "a", "", "bb", "ccc"), 13))
+                .isEqualTo(requestAfter(13, "ccc"));
+        assertThat(AppendEntriesHandler.skipApplied(requestAfter(10, "a", "bb"), 12))
+                .isEqualTo(requestAfter(0));
+    }
+
+    /** The term of each entry is its index. */
+    private static AppendEntriesRequest requestAfter(long index, String... entries) {
+        var request =
+                AppendEntriesRequest.newBuilder()
+                        .setGroupId("group")
+                        .setServerId("leader")
+                        .setPeerId("follower")
+                        .setTerm(20)
+                        .setCommittedIndex(20)
+                        .setPrevLogIndex(index)
+                        .setPrevLogTerm(index);
+        for (String data : entries) {
+            request.addEntries(
+                            EntryMeta.newBuilder()
+                                    .setType(EntryType.ENTRY_TYPE_DATA)
+                                    .setTerm(index + request.getEntriesCount() + 1)
+                                    .setDataLen(data.length()))
+                    .setData(request.getData().concat(ByteString.copyFromUtf8(data)));
+        }
+        return request.build();
     }
 }
