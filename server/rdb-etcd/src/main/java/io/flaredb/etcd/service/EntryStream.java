@@ -137,7 +137,8 @@ final class EntryStream extends InputStream {
                 }
                 Futures.poll(() -> true).join();
                 if (isUnavailable && !list.getRange().getSerializable()) {
-                    keySpace.state(PatientCall.of(context)).join(); // waits without the memory
+                    keySpace.state(LongRequestContext.of(context))
+                            .join(); // waits without the memory
                 }
             }
         }

@@ -151,7 +151,7 @@ public final class KeySpaceClient {
                     if (response.getIsExpensive()) {
                         return execute(
                                 request.toBuilder().setIsExpensive(true).build(),
-                                PatientCall.of(context));
+                                LongRequestContext.of(context));
                     }
                     boolean isUsable =
                             response.getResponseCase()
@@ -191,7 +191,9 @@ public final class KeySpaceClient {
     /** The write has been applied, so a failure must not claim that it had no effect. */
     private CompletableFuture<KeySpaceResponse> replay(
             KeySpaceRequest write, long revision, RequestContext context) {
-        return send(write.toBuilder().setReplayRevision(revision).build(), PatientCall.of(context))
+        return send(
+                        write.toBuilder().setReplayRevision(revision).build(),
+                        LongRequestContext.of(context))
                 .exceptionally(_ -> {
                     throw EtcdError.TIMED_OUT.exception();
                 });
@@ -261,7 +263,7 @@ public final class KeySpaceClient {
                 outcome.completeExceptionally(error);
                 return;
             }
-            context = PatientCall.of(context);
+            context = LongRequestContext.of(context);
             state(REFRESH)
                     .thenRun(this::start)
                     .exceptionally(_ -> {

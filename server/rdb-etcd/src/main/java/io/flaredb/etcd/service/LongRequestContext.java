@@ -10,7 +10,7 @@ import java.util.Objects;
  * The context of a request that may take long. Without a deadline, it gets the longest timeout
  * instead of the default one.
  */
-record PatientCall(RequestContext call) implements RequestContext {
+record LongRequestContext(RequestContext call) implements RequestContext {
     @Override
     public CallerIdentity caller() {
         return call.caller();
@@ -33,6 +33,6 @@ record PatientCall(RequestContext call) implements RequestContext {
 
     /** Returns a context with a deadline unchanged. */
     static RequestContext of(RequestContext call) {
-        return call.remainingTime() == null ? new PatientCall(call) : call;
+        return call.remainingTime() == null ? new LongRequestContext(call) : call;
     }
 }
