@@ -57,8 +57,8 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 return Bytes.wrap(
                         state.toBuilder()
                                 .setSweepDeadlineMs(1)
-                                .setWriteDeadlineMs(MvccReader.hasPendingWrite(state) ? 1 : 0)
-                                .clearWriteEndMs()
+                                .setWriteStartMs(MvccReader.hasPendingWrite(state) ? 1 : 0)
+                                .clearWritePauseEndMs()
                                 .build()
                                 .toByteArray());
             }
@@ -160,14 +160,14 @@ public final class EtcdStateMachine implements StateMachineExtension {
 
         private static void doDueWork(DueWork work, EtcdLeases leases, KeySpaceUpdate update) {
             leases.expire(work);
-            if (MvccReader.hasPendingWrite(
-                    update.state())) { // also for leases, because they wait for it
+            // Due leases also advance the write, because they wait for it.
+            if (MvccReader.hasPendingWrite(update.state())) {
                 new SteppedWrite(update).resume();
             } else if (work.getSweep()) {
                 new HistorySweeper(update).step(work.getHeldRevision());
             }
-            if (work.getSweep()) { // only a write puts the record back in the leader's deadline
-                // queue
+            if (work.getSweep()) {
+                // Only a write puts the record back in the leader's deadline queue.
                 update.writer().putState(update.state().build());
             }
         }

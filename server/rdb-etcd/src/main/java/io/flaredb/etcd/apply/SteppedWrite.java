@@ -32,8 +32,10 @@ import java.util.function.Consumer;
  * changes of keys wait.
  */
 final class SteppedWrite {
-    /** Lets the writes that have waited go before the next expensive one. */
-    private static final long PAUSE_MILLIS = 500;
+    // The pause before the next expensive write outlasts the backoff of the writes that have
+    // waited.
+    private static final long MIN_PAUSE_MILLIS = 300;
+    private static final long MAX_PAUSE_MILLIS = 2_000;
 
     private final KeySpaceUpdate update;
     private final KeySpaceState.Builder state;
@@ -47,9 +49,7 @@ final class SteppedWrite {
     /** Throws {@link BlockedException} if a write must be proposed again later. */
     void checkMayStart(boolean isExpensive) {
         if (MvccReader.hasPendingWrite(state)
-                || (isExpensive
-                        && state.getWriteEndMs() != 0
-                        && update.regionTimeMillis() - state.getWriteEndMs() < PAUSE_MILLIS)) {
+                || (isExpensive && update.regionTimeMillis() < state.getWritePauseEndMs())) {
             throw new BlockedException();
         }
     }
@@ -59,8 +59,8 @@ final class SteppedWrite {
         PendingWrite rest = step(writesOf(plan));
         if (rest.getOperationsCount() > 0) {
             update.writer().putPendingWrite(rest);
-            // A deadline that stays in the past makes each step follow the last at once.
-            state.setWriteDeadlineMs(Math.max(1, update.regionTimeMillis() - 1));
+            // This is also the deadline of each step, so the steps follow each other at once.
+            state.setWriteStartMs(Math.max(1, update.regionTimeMillis() - 1));
         }
     }
 
@@ -69,7 +69,10 @@ final class SteppedWrite {
         PendingWrite rest = step(update.reader().pendingWrite());
         update.writer().putPendingWrite(rest);
         if (rest.getOperationsCount() == 0) {
-            state.clearWriteDeadlineMs().setWriteEndMs(update.regionTimeMillis());
+            long now = update.regionTimeMillis();
+            long pauseMillis =
+                    Math.clamp(now - state.getWriteStartMs(), MIN_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
+            state.clearWriteStartMs().setWritePauseEndMs(now + pauseMillis);
         }
     }
 

@@ -114,7 +114,7 @@ public final class MvccReader {
 
     /** Returns whether a part of the next revision is stored. Reads do not see that part. */
     public static boolean hasPendingWrite(KeySpaceStateOrBuilder state) {
-        return state.getWriteDeadlineMs() != 0;
+        return state.getWriteStartMs() != 0;
     }
 
     /** Returns the rest of the pending write, which has no operations if there is none. */

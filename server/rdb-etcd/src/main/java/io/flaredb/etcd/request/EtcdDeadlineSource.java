@@ -88,7 +88,7 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
         }
         KeySpaceState state = MvccReader.parseState(stored);
         if (MvccReader.hasPendingWrite(state)) {
-            return state.getWriteDeadlineMs();
+            return state.getWriteStartMs();
         }
         long sweepMillis = state.getSweepDeadlineMs();
         return sweepMillis == 0 ? NEVER : sweeps.nextStepMillis(layout.namespace(), sweepMillis);

@@ -106,7 +106,8 @@ public final class EtcdStoreExtension implements StoreExtension {
                 yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
             }
             case LEASE_REVOKE ->
-                    leaseUpdate(request, call, Kind.DELETE).waitingWhile(reads.pendingWriteCheck());
+                    leaseUpdate(request, call, Kind.DELETE)
+                            .withBlockedSince(reads.pendingWriteStart());
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
                 if (count > MAX_RENEWALS) {
@@ -172,7 +173,7 @@ public final class EtcdStoreExtension implements StoreExtension {
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
         return update(permissions, request, call, kind, request.getIsExpensive(), call.payload())
-                .waitingWhile(entries.reads().pendingWriteCheck());
+                .withBlockedSince(entries.reads().pendingWriteStart());
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {
@@ -209,7 +210,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 new Command.Extension(
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
                 request.getIsExpensive(),
-                () -> false,
+                () -> 0,
                 result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
     }

@@ -33,8 +33,8 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.function.BooleanSupplier;
 import java.util.function.LongConsumer;
+import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 
 /** Builds the read operations for one request to a key space. */
@@ -94,15 +94,15 @@ final class KeySpaceReads {
     }
 
     /**
-     * Returns a check that never blocks, and does not retain the request. It may miss a pending
-     * write.
+     * Supplies the start of the pending write, or 0. The supplier never blocks, so it may miss the
+     * write. It does not retain the request.
      */
-    BooleanSupplier pendingWriteCheck() {
+    LongSupplier pendingWriteStart() {
         ExtensionStorage storage = engine.extensions();
         Bytes key = layout.state();
         return () -> {
             byte[] state = storage.getFromMemory(key);
-            return state != null && MvccReader.hasPendingWrite(MvccReader.parseState(state));
+            return state == null ? 0 : MvccReader.parseState(state).getWriteStartMs();
         };
     }
 

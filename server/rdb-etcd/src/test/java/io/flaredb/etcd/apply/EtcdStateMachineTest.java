@@ -5,6 +5,7 @@ import static io.flaredb.etcd.EtcdRequests.entries;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
@@ -256,6 +257,22 @@ class EtcdStateMachineTest {
     }
 
     @Test
+    void longerWriteLeavesMoreTimeToTheWritesThatWaited() {
+        putKeys(0, "a", "b", "c", "d");
+        var deletion = request().setDeleteRange(delete("a", "e")).setIsExpensive(true);
+        applyEntry(deletion);
+        timeMillis += 60_000;
+        finishWrite();
+
+        timeMillis += 1_000;
+        assertThatThrownBy(() -> applyEntry(deletion)).isInstanceOf(BlockedException.class);
+        putKeys(0, "x");
+
+        timeMillis += 500;
+        assertThatCode(() -> applyEntry(deletion)).doesNotThrowAnyException();
+    }
+
+    @Test
     void leaderProposesNoPutWhileAWriteIsPending() {
         putKeys(0, "a", "b", "c", "d");
         var call =
@@ -269,9 +286,9 @@ class EtcdStateMachineTest {
         var put = (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
 
         applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
-        assertThat(put.mustWait().getAsBoolean()).isTrue();
+        assertThat(put.blockedSinceMillis().getAsLong()).isPositive();
         finishWrite();
-        assertThat(put.mustWait().getAsBoolean()).isFalse();
+        assertThat(put.blockedSinceMillis().getAsLong()).isZero();
     }
 
     @Test

@@ -11,8 +11,8 @@ import io.grpc.Status;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
-import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** A validated request of an extension. Its functions return the payload of the response. */
@@ -59,20 +59,21 @@ public sealed interface ExtensionOperation {
      *
      * @param isExpensive whether applying it may take long. A store proposes one such write of each
      *     user at a time.
-     * @param mustWait whether the state machine would block it now, so that proposing it would only
-     *     fill the log. It must not block.
+     * @param blockedSinceMillis the region time since which the state machine blocks such writes,
+     *     or 0. Proposing a blocked write would only fill the log. The supplier must return at
+     *     once.
      * @param audit describes an administrative action. Null for other writes.
      */
     record Update(
             Permissions permissions,
             Command.Extension command,
             boolean isExpensive,
-            BooleanSupplier mustWait,
+            LongSupplier blockedSinceMillis,
             Function<CommandResult.Opaque, ByteString> response,
             @Nullable Function<CommandResult.Opaque, AuditEntry> audit)
             implements ExtensionOperation {
-        public Update waitingWhile(BooleanSupplier condition) {
-            return new Update(permissions, command, isExpensive, condition, response, audit);
+        public Update withBlockedSince(LongSupplier millis) {
+            return new Update(permissions, command, isExpensive, millis, response, audit);
         }
     }
 }

@@ -27,6 +27,7 @@ import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.transaction.RegionWriter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import java.time.Duration;
@@ -39,7 +40,10 @@ import org.jspecify.annotations.Nullable;
 
 /** The entries of {@link KvOperations} that pass requests to extensions. Thread-safe. */
 final class ExtensionOperations {
-    private static final Duration BLOCKED_BACKOFF = Duration.ofMillis(100);
+    // The backoff grows with the age of a large write, because the retries slow that write down.
+    private static final int AGE_PER_BACKOFF = 4;
+    private static final long MIN_BACKOFF_MILLIS = 50;
+    private static final long MAX_BACKOFF_MILLIS = 1_000;
 
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
@@ -164,12 +168,12 @@ final class ExtensionOperations {
                     }
                     return responseOf(response.apply(opaque), prefix, router.findLed(prefix));
                 };
-        if (update.isExpensive() || update.mustWait().getAsBoolean()) {
+        if (update.isExpensive() || update.blockedSinceMillis().getAsLong() != 0) {
             return new KvOperation.Transact<>(
                     scope,
                     id,
                     writer ->
-                            startInTurn(update, caller, () -> writer.writeOnce(update.command()))
+                            startInTurn(update, caller, writer)
                                     .thenApply(ResponseMapper::opaque)
                                     .thenApply(respond));
         }
@@ -191,13 +195,17 @@ final class ExtensionOperations {
                 });
     }
 
-    private <T> CompletableFuture<T> startInTurn(
-            ExtensionOperation.Update update,
-            CallerIdentity caller,
-            Supplier<CompletableFuture<T>> write) {
-        if (update.mustWait().getAsBoolean()) {
-            throw RegionErrors.serverIsBusy(BLOCKED_BACKOFF, "a large write is in progress");
+    private CompletableFuture<CommandResult> startInTurn(
+            ExtensionOperation.Update update, CallerIdentity caller, RegionWriter writer) {
+        long sinceMillis = update.blockedSinceMillis().getAsLong();
+        if (sinceMillis != 0) {
+            long ageMillis = writer.region().clock().nowMillis() - sinceMillis;
+            long backoffMillis =
+                    Math.clamp(ageMillis / AGE_PER_BACKOFF, MIN_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
+            throw RegionErrors.serverIsBusy(
+                    Duration.ofMillis(backoffMillis), "a large write is in progress");
         }
+        Supplier<CompletableFuture<CommandResult>> write = () -> writer.writeOnce(update.command());
         return update.isExpensive() ? expensiveWrites.start(caller.userName(), write) : write.get();
     }
 
