@@ -34,7 +34,6 @@ import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -253,12 +252,10 @@ public final class RpcServer implements AutoCloseable {
                         keepAlive,
                         environment.clock().monotonicClock(),
                         access.isEnabled());
-        Consumer<Channel> withoutGuard =
-                environment.serverCredentials() instanceof InsecureServerCredentials
-                        ? WrongPortResponder::addTo
-                        : _ -> {};
+
         builder.channelFactory(
-                        connections.listenChannels(tls == null ? withoutGuard : tls::add, true))
+                        connections.listenChannels(
+                                channel -> onAccepted(channel, tls, environment), true))
                 .addTransportFilter(connections.lookup());
         InboundMemoryLimiter memory =
                 new InboundMemoryLimiter(
@@ -466,6 +463,15 @@ public final class RpcServer implements AutoCloseable {
         } catch (InterruptedException e) {
             server.shutdownNow();
             Thread.currentThread().interrupt();
+        }
+    }
+
+    private static void onAccepted(
+            Channel channel, @Nullable TlsConnectionGuard tls, ServerEnvironment environment) {
+        if (tls != null) {
+            tls.add(channel, () -> WrongPortResponder.addAfterHandshake(channel));
+        } else if (environment.serverCredentials() instanceof InsecureServerCredentials) {
+            WrongPortResponder.addTo(channel);
         }
     }
 }

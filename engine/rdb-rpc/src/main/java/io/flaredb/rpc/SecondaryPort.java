@@ -159,7 +159,7 @@ public final class SecondaryPort implements AutoCloseable {
 
     private void onAccepted(Channel channel) {
         if (tls != null && tlsContext != null) {
-            tls.add(channel);
+            tls.add(channel, () -> {});
             SslHandler handler = tlsContext.newHandler(channel.alloc());
             if (needsCertificate) {
                 handler.engine().setNeedClientAuth(true);

@@ -154,9 +154,13 @@ final class TlsConnectionGuard {
         };
     }
 
-    /** Starts to guard a connection that the server has just accepted. */
-    void add(Channel channel) {
-        channel.pipeline().addFirst(new HandshakeObserver());
+    /**
+     * Starts to guard a connection that the server has just accepted.
+     *
+     * @param onHandshake runs after a successful handshake, before gRPC learns of it
+     */
+    void add(Channel channel, Runnable onHandshake) {
+        channel.pipeline().addFirst(new HandshakeObserver(onHandshake));
     }
 
     /** Checks the connections periodically until the event loops close. */
@@ -274,8 +278,13 @@ final class TlsConnectionGuard {
 
     /** Inspects the first bytes of a connection, before gRPC's TLS handler receives them. */
     private final class HandshakeObserver extends ChannelInboundHandlerAdapter {
+        private final Runnable onHandshake;
         private boolean started;
         private boolean plaintext;
+
+        HandshakeObserver(Runnable onHandshake) {
+            this.onHandshake = onHandshake;
+        }
 
         @Override
         public void channelRead(ChannelHandlerContext context, Object message) {
@@ -312,6 +321,7 @@ final class TlsConnectionGuard {
                     .addListener(handshake -> {
                         if (handshake.isSuccess()) {
                             register(context, tls.engine());
+                            onHandshake.run();
                         } else if (handshake.cause() instanceof SSLException failure) {
                             reportRejection(
                                     context.channel(),

@@ -14,6 +14,8 @@ import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
 import io.grpc.netty.shaded.io.netty.channel.socket.DuplexChannel;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolNames;
+import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.util.ReferenceCountUtil;
 import io.grpc.protobuf.ProtoUtils;
 import java.nio.charset.StandardCharsets;
@@ -72,6 +74,15 @@ final class WrongPortResponder extends HandlerRegistry {
                                 RpcServer.HANDSHAKE_TIMEOUT, () -> List.of(new Http1Rejection())));
     }
 
+    /** Like {@link #addTo}, for a connection whose TLS handshake has just succeeded. */
+    static void addAfterHandshake(Channel channel) {
+        ChannelHandlerContext tls = channel.pipeline().context(SslHandler.class);
+        if (!ApplicationProtocolNames.HTTP_2.equals(
+                ((SslHandler) tls.handler()).applicationProtocol())) {
+            channel.pipeline().addAfter(tls.name(), null, new Http1Rejection());
+        }
+    }
+
     /** Discards the request. Closing before it has been read could discard the response too. */
     private static final class Http1Rejection extends ChannelInboundHandlerAdapter {
         @Override
@@ -89,6 +100,11 @@ final class WrongPortResponder extends HandlerRegistry {
                             body);
             context.writeAndFlush(Unpooled.copiedBuffer(response, StandardCharsets.US_ASCII))
                     .addListener(_ -> ((DuplexChannel) context.channel()).shutdownOutput());
+        }
+
+        @Override
+        public void userEventTriggered(ChannelHandlerContext context, Object event) {
+            // gRPC would close the connection if it learned of the handshake.
         }
 
         @Override

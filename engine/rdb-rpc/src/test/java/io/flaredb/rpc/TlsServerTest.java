@@ -21,6 +21,10 @@ import io.grpc.Status;
 import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthCheckResponse;
 import io.grpc.health.v1.HealthGrpc;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
 import java.nio.file.Path;
 import java.security.cert.Certificate;
 import java.time.Duration;
@@ -66,6 +70,24 @@ class TlsServerTest {
                 server,
                 certificates.expiredClient("root").channelCredentials(),
                 TlsFailure.CLIENT_EXPIRED);
+    }
+
+    @Test
+    void tellsAnHttp1ClientWhereTheEtcdApiIs() throws Exception {
+        RpcServer server = start(certificates.node().serverCredentials());
+        var request =
+                HttpRequest.newBuilder(URI.create("https://" + server.address() + "/version"))
+                        .timeout(DEADLINE)
+                        .build();
+
+        try (HttpClient http =
+                HttpClient.newBuilder()
+                        .version(HttpClient.Version.HTTP_1_1)
+                        .sslContext(certificates.client("root").load().sslContext())
+                        .build()) {
+            assertThat(http.send(request, HttpResponse.BodyHandlers.ofString()).body())
+                    .contains("--etcd-addr");
+        }
     }
 
     @Test
