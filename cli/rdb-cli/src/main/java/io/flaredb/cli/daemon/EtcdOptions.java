@@ -159,7 +159,7 @@ public final class EtcdOptions {
                 var _ = EtcdServer.namespaceOf(name);
                 if (parsed.put(name, converter.apply(item.substring(equals + 1).strip())) != null) {
                     throw new IllegalArgumentException(
-                            "key space \"%s\" occurs twice; give each value its own NAME="
+                            "key space \"%s\" occurs twice; give it one value, or name another key space with NAME="
                                     .formatted(name));
                 }
             }

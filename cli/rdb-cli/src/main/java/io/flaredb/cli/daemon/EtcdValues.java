@@ -4,10 +4,11 @@ import com.google.common.primitives.Longs;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.net.HostAndPort;
 import java.time.Duration;
-import java.time.format.DateTimeParseException;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
+import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -16,6 +17,8 @@ import java.util.regex.Pattern;
  */
 final class EtcdValues {
     private static final Duration MAX_AGE = Duration.ofDays(3_650);
+    private static final Pattern DURATION_PART = Pattern.compile("(\\d*\\.?\\d+)(h|ms|m|s)");
+    private static final Pattern DURATION = Pattern.compile("(" + DURATION_PART + "){1,4}");
     private static final Pattern URL = Pattern.compile("(https?)://([\\w.:\\[\\]-]{1,260})/?");
 
     record ClientUrl(String scheme, HostAndPort address) {
@@ -67,18 +70,34 @@ final class EtcdValues {
     }
 
     static Optional<Retention> age(String text) {
-        try {
-            Duration age = Duration.parse("PT" + text + (Longs.tryParse(text) == null ? "" : "h"));
-            if (age.isZero()) {
+        String duration = Longs.tryParse(text) == null ? text : text + "h";
+        if (DURATION.matcher(duration).matches()) {
+            long millis =
+                    Math.round(
+                            DURATION_PART
+                                    .matcher(duration)
+                                    .results()
+                                    .mapToDouble(EtcdValues::millisOf)
+                                    .sum());
+            if (millis == 0) {
                 return Optional.empty();
             }
-            if (age.toSeconds() >= 1 && age.compareTo(MAX_AGE) <= 0) {
-                return Optional.of(Retention.newBuilder().setAgeMs(age.toMillis()).build());
+            if (millis >= 1_000 && millis <= MAX_AGE.toMillis()) {
+                return Optional.of(Retention.newBuilder().setAgeMs(millis).build());
             }
-        } catch (DateTimeParseException _) {
-            // Rejected below.
         }
         throw invalid(text, "a number of hours or a duration from 1s to 87600h, such as 1h30m");
+    }
+
+    private static double millisOf(MatchResult part) {
+        TimeUnit unit =
+                switch (part.group(2)) {
+                    case "h" -> TimeUnit.HOURS;
+                    case "m" -> TimeUnit.MINUTES;
+                    case "s" -> TimeUnit.SECONDS;
+                    default -> TimeUnit.MILLISECONDS;
+                };
+        return Double.parseDouble(part.group(1)) * unit.toMillis(1);
     }
 
     private static IllegalArgumentException invalid(String text, String expected) {

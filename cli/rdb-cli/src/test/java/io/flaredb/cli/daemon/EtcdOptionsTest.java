@@ -49,7 +49,7 @@ class EtcdOptionsTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 7200", "1h30m, 5400", "5m0s, 300"})
+    @CsvSource({"2, 7200", "1h30m, 5400", "5m0s, 300", "0.5h, 1800", "1.5m, 90", "5000ms, 5"})
     void retentionHasEtcdsSyntax(String text, long seconds) {
         assertThat(
                         parse("--etcd-auto-compaction-retention=" + text)
