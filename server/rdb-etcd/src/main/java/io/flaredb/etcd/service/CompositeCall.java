@@ -14,24 +14,30 @@ import org.jspecify.annotations.Nullable;
  * The context of an etcd call that consists of other requests, such as {@code Lock}.
  *
  * @param logName the name under which logs list these requests
+ * @param isCancellable whether an abort of the call cancels them
  */
 public record CompositeCall(
         CallerIdentity caller,
         String logName,
         @Nullable Deadline deadline,
-        BooleanSupplier isAbandoned)
+        BooleanSupplier isAborted,
+        boolean isCancellable)
         implements RequestContext {
     @Override
     public boolean isCancelled() {
-        return isAbandoned.getAsBoolean();
+        return isCancellable && isAborted.getAsBoolean();
     }
 
     /**
      * A request gets at least about the default timeout, because a call cleans up after its
-     * deadline.
+     * deadline. The cleanup gets no more, because a late deletion could overtake a retry of the
+     * call.
      */
     @Override
-    public Duration remainingTime() {
+    public @Nullable Duration remainingTime() {
+        if (deadline == null && !isAborted.getAsBoolean()) {
+            return null;
+        }
         long nanos = deadline == null ? 0 : deadline.timeRemaining(TimeUnit.NANOSECONDS);
         return Comparators.max(Duration.ofNanos(nanos), KvProxy.timeoutFor(null));
     }
