@@ -14,6 +14,8 @@ import io.flaredb.etcd.proto.DeleteRangeResponse;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.ResponseOp;
@@ -248,17 +250,35 @@ class LargeResponseTest {
         assertThat(read.join().getRange().getKvsCount()).isEqualTo(2);
     }
 
-    @Test
-    void deletesMoreKeysThanOneLogEntryMayChange() {
+    /** Writes more keys than one log entry may delete, and returns the revision. */
+    private long loadLongKeys(String prefix, long lease) {
         for (int i = 0; i < 15; i++) {
             var txn = TxnRequest.newBuilder();
             for (int j = 0; j < 90; j++) {
                 txn.addSuccessBuilder()
-                        .setRequestPut(put("many/" + i + "/" + j + "k".repeat(16_000), ""));
+                        .setRequestPut(
+                                put(prefix + i + "/" + j + "k".repeat(16_000), "").setLease(lease));
             }
             space.kv().txn(txn.build());
         }
-        long revision = space.kv().range(get("none").build()).getHeader().getRevision();
+        return space.kv().range(get("none").build()).getHeader().getRevision();
+    }
+
+    @Test
+    void revocationOfALargeLeaseRespondsWhenOneRevisionHasDeletedAllKeys() {
+        space.leases().leaseGrant(LeaseGrantRequest.newBuilder().setID(7).setTTL(600).build());
+        long revision = loadLongKeys("leased/", 7);
+
+        var response = space.leases().leaseRevoke(LeaseRevokeRequest.newBuilder().setID(7).build());
+
+        assertThat(response.getHeader().getRevision()).isEqualTo(revision + 1);
+        var keys = range("leased/", "leased0").setCountOnly(true).setRevision(revision + 1);
+        assertThat(space.kv().range(keys.build()).getCount()).isZero();
+    }
+
+    @Test
+    void deletesMoreKeysThanOneLogEntryMayChange() {
+        long revision = loadLongKeys("many/", 0);
 
         DeleteRangeResponse response = space.kv().deleteRange(delete("many/", "many0").build());
 

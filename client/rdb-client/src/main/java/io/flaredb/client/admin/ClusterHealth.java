@@ -10,7 +10,7 @@ import java.util.List;
  * @param stores all stores, ordered by ID; empty if the placement driver is unavailable
  * @param regions all regions in key order; empty if the placement driver is unavailable
  * @param problems the reasons why the cluster cannot serve some requests
- * @param warnings the failures that the cluster is tolerating, such as one lost replica of three
+ * @param warnings the conditions that need attention, such as one lost replica of three
  */
 public record ClusterHealth(
         boolean pdAvailable,

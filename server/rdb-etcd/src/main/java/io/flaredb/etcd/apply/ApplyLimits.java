@@ -13,8 +13,8 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
  * @param responseReadBytes the cost of the reads for the responses of a batch; further ones are
  *     left to a replay
  * @param sweepChanges the changes that one step of a sweep reads
- * @param sweepBytes the size of these changes, and the memory for one step that deletes further
- *     keys of an ended lease or executes an expensive write
+ * @param stepBytes the size of these changes, and the memory for one step that deletes further keys
+ *     of an ended lease or executes an expensive write
  * @param leases the maximum number of leases in a key space
  */
 record ApplyLimits(
@@ -24,7 +24,7 @@ record ApplyLimits(
         int sharedBytes,
         int responseReadBytes,
         int sweepChanges,
-        int sweepBytes,
+        int stepBytes,
         int leases) {
     static final ApplyLimits DEFAULT =
             new ApplyLimits(

@@ -1,23 +1,19 @@
 package io.flaredb.etcd.apply;
 
-import com.google.protobuf.ByteString;
-import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
-import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrantResponse;
 import io.flaredb.etcd.proto.LeaseRenewal;
+import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.RenewedLeases;
 import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
-import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Executes the lease commands of a key space. Deadlines, owners and grace periods are those of
- * FlareDB's own leases. Unlike there, the end of a lease deletes its keys in the same log entry.
+ * FlareDB's own leases. Unlike there, the end of a lease deletes its keys atomically.
  */
 final class EtcdLeases {
     private static final long MIN_TTL_SECONDS = 2;
@@ -124,60 +120,27 @@ final class EtcdLeases {
     }
 
     /**
-     * Ends a lease, and deletes its keys in one revision. If they exceed a whole allowance, later
-     * entries delete the rest in small steps. Returns false, without a change, if the keys need a
-     * new allowance, or if a write is pending.
+     * Ends a lease, and deletes its keys in one revision. If they exceed a whole allowance, that
+     * becomes a pending write. Returns false, without a change, if the keys need a new allowance,
+     * or if a write is pending.
      */
     private boolean tryEnd(long id, LeaseRecord lease) {
         EntryAllowance allowance = update.allowance();
         if (MvccReader.hasPendingWrite(update.state()) || !allowance.tryScanLease(id)) {
             return false;
         }
-        long maxBytes =
-                MvccReader.hasEnded(lease)
-                        ? Math.min(allowance.remainingBytes(), update.limits().sweepBytes())
-                        : allowance.remainingBytes();
-        List<ByteString> keys = new ArrayList<>();
-        long[] sizeBytes = {0};
-        update.reader()
-                .scanAttachedKeys(
-                        id,
-                        key -> {
-                            keys.add(key);
-                            sizeBytes[0] += TxnRunner.costOfDeleting(key);
-                            return sizeBytes[0] <= maxBytes;
-                        });
-        boolean isComplete = keys.isEmpty() || sizeBytes[0] <= maxBytes;
-        if (!isComplete && allowance.hasUsedMemory()) {
-            allowance.exhaust(); // or each further command could repeat the scan
-
-            return false;
+        var write = PendingWrite.newBuilder().setLease(id).build();
+        var deletion = new LeaseDeletion(update, write, allowance.remainingBytes());
+        if (deletion.isComplete()) {
+            var _ = deletion.execute();
+            return true;
         }
-        allowance.use(sizeBytes[0]);
-        delete(keys);
-        if (isComplete) {
-            update.writer().deleteLease(id, lease);
-            update.countLease(lease.owner(), -1);
-        } else {
+        boolean exceedsWholeAllowance = !allowance.hasUsedMemory();
+        allowance.exhaust(); // or each further command could repeat the scan
+        if (exceedsWholeAllowance) {
             update.writer().putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
-            update.writer().putLastDeletedKey(id, keys.getLast());
+            new SteppedWrite(update).schedule(write);
         }
-        return true;
-    }
-
-    private void delete(List<ByteString> keys) {
-        ChangePosition position = ChangePosition.after(update.state().getRevision());
-        for (ByteString key : keys) {
-            KeyVersion current = update.reader().get(key, position);
-            if (current == null) {
-                throw new DataCorruptionException(
-                        "the %s has lost a key of a lease"
-                                .formatted(update.reader().layout().namespace()),
-                        null);
-            }
-            update.writer().delete(position, current);
-            update.state().setRevision(position.revision());
-            position = position.next();
-        }
+        return exceedsWholeAllowance;
     }
 }

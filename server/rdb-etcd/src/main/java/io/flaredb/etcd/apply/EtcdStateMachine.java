@@ -9,6 +9,7 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.mvcc.ResponseEntries;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -24,7 +25,6 @@ import io.flaredb.storage.engine.StorageBatch;
 
 /** Executes the log entries of etcd key spaces. Thread-safe. */
 public final class EtcdStateMachine implements StateMachineExtension {
-    private static final int MAX_DETAILS_BYTES = 2 << 20;
 
     private final ApplyLimits limits;
 
@@ -145,7 +145,12 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 case IMPORT_STEP ->
                         response.setState(
                                 new ImportExecutor(update).execute(request.getImportStep()));
-                case LEASE_REVOKE -> leases.revoke(request.getLeaseRevoke().getID());
+                case LEASE_REVOKE -> {
+                    leases.revoke(request.getLeaseRevoke().getID());
+                    if (MvccReader.hasPendingWrite(update.state())) {
+                        response.setReplayRevision(update.state().getRevision());
+                    }
+                }
                 case LEASE_RENEWAL ->
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
                 case ALARM ->
@@ -178,7 +183,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
             KeySpaceResponse response = update.write(request, responseReads);
 
             Bytes details =
-                    response == null || response.getSerializedSize() > MAX_DETAILS_BYTES
+                    response == null || response.getSerializedSize() > ResponseEntries.MAX_BYTES
                             ? Bytes.EMPTY
                             : encode(response);
             return new CommandResult.Opaque(

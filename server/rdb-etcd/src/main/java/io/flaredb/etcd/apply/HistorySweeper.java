@@ -68,7 +68,7 @@ final class HistorySweeper {
         List<KeyChange> changes = new ArrayList<>();
         long[] sizeBytes = {0};
         BooleanSupplier hasRoom =
-                () -> changes.size() < limits.sweepChanges() && sizeBytes[0] < limits.sweepBytes();
+                () -> changes.size() < limits.sweepChanges() && sizeBytes[0] < limits.stepBytes();
         update.reader()
                 .scanChanges(
                         new ChangePosition(state.getSweepRevision(), state.getSweepOrdinal()),

@@ -70,6 +70,13 @@ final class KeySpaceUpdate {
         }
     }
 
+    /** Makes the changes before a position visible, if its revision has any. */
+    void publish(ChangePosition end) {
+        if (end.ordinal() > 0) {
+            state.setRevision(end.revision());
+        }
+    }
+
     /** Stores the counters if they have changed. */
     void saveState() {
         KeySpaceState after = state.build();

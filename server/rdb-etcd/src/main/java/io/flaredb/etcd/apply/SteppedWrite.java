@@ -24,16 +24,16 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Executes an expensive write in as many log entries as its changes need. The expiry scheduler
- * proposes the later ones. All changes belong to the next revision, which only the last step
- * publishes, so the write is atomic. Until then, reads and lease renewals continue, and other
- * changes of keys wait.
+ * Executes an expensive write, or the deletion of a large lease, in as many log entries as its
+ * changes need. The expiry scheduler proposes the later ones. All changes belong to the next
+ * revision, which only the last step publishes, so the write is atomic. Until then, reads and lease
+ * renewals continue, and other changes of keys wait.
  */
 final class SteppedWrite {
-    // The pause before the next expensive write outlasts the backoff of the writes that have
-    // waited.
+    // The pause outlasts the backoff of the blocked writes.
     private static final long MIN_PAUSE_MILLIS = 300;
     private static final long MAX_PAUSE_MILLIS = 2_000;
 
@@ -57,18 +57,29 @@ final class SteppedWrite {
     /** Executes the first step of a checked plan, which may also be the last. */
     void start(TxnPlan plan) {
         PendingWrite rest = step(writesOf(plan));
-        if (rest.getOperationsCount() > 0) {
-            update.writer().putPendingWrite(rest);
-            // This is also the deadline of each step, so the steps follow each other at once.
-            state.setWriteStartMs(Math.max(1, update.regionTimeMillis() - 1));
+        if (rest != null) {
+            schedule(rest);
         }
+    }
+
+    /** Leaves a write to later log entries. */
+    void schedule(PendingWrite rest) {
+        update.writer().putPendingWrite(rest);
+        // This is also the deadline of each step, so the steps follow each other at once.
+        state.setWriteStartMs(Math.max(1, update.regionTimeMillis() - 1));
     }
 
     /** Executes the next step of the pending write. */
     void resume() {
-        PendingWrite rest = step(update.reader().pendingWrite());
-        update.writer().putPendingWrite(rest);
-        if (rest.getOperationsCount() == 0) {
+        PendingWrite write = update.reader().pendingWrite();
+        PendingWrite rest =
+                write.getLease() == 0
+                        ? step(write)
+                        : new LeaseDeletion(update, write, update.limits().stepBytes()).execute();
+        if (rest != null) {
+            update.writer().putPendingWrite(rest);
+        } else {
+            update.writer().deletePendingWrite();
             long now = update.regionTimeMillis();
             long pauseMillis =
                     Math.clamp(now - state.getWriteStartMs(), MIN_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
@@ -116,12 +127,12 @@ final class SteppedWrite {
                 .build();
     }
 
-    /** Returns the rest of the write. */
-    private PendingWrite step(PendingWrite write) {
+    /** Returns the rest of the write, or null if it has ended. */
+    private @Nullable PendingWrite step(PendingWrite write) {
         MvccReader reader = update.reader().metered(bytes -> costBytes += bytes);
         Deque<RequestOp> operations = new ArrayDeque<>(write.getOperationsList());
         var position = new ChangePosition(state.getRevision() + 1, write.getOrdinal());
-        while (!operations.isEmpty() && hasRoom()) {
+        while (!operations.isEmpty() && hasCapacity()) {
             RequestOp next = operations.remove();
             if (next.hasRequestPut()) {
                 KeyVersion previous = reader.get(next.getRequestPut().getKey(), position);
@@ -138,8 +149,9 @@ final class SteppedWrite {
         }
         update.allowance().use(costBytes);
 
-        if (operations.isEmpty() && position.ordinal() > 0) {
-            state.setRevision(position.revision());
+        if (operations.isEmpty()) {
+            update.publish(position);
+            return null;
         }
         return PendingWrite.newBuilder()
                 .addAllOperations(operations)
@@ -158,18 +170,18 @@ final class SteppedWrite {
                         keys.add(new KeyVersion(key, head));
                         costBytes += TxnRunner.costOfDeleting(key);
                     }
-                    if (!hasRoom()) {
+                    if (!hasCapacity()) {
                         rest.accept(
                                 deletionOf(
                                         key.concat(KeySpaceLayout.ZERO_BYTE),
                                         deletion.getRangeEnd()));
                     }
-                    return hasRoom();
+                    return hasCapacity();
                 });
         return keys;
     }
 
-    private boolean hasRoom() {
-        return costBytes < update.limits().sweepBytes();
+    private boolean hasCapacity() {
+        return costBytes < update.limits().stepBytes();
     }
 }

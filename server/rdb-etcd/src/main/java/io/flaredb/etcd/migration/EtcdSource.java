@@ -36,7 +36,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
@@ -183,9 +182,7 @@ public final class EtcdSource implements ImportSource {
                     limit = 1;
                     return read();
                 }
-                if (Objects.equals(
-                        e.getStatus().getDescription(),
-                        EtcdError.COMPACTED.status().getDescription())) {
+                if (EtcdError.COMPACTED.isCauseOf(e)) {
                     throw new RequestRejectedException(
                             "the source has compacted revision %d during the import; suspend its compactions"
                                     .formatted(revision));

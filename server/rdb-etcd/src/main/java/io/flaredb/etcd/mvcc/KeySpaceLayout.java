@@ -20,7 +20,6 @@ import java.nio.charset.StandardCharsets;
  * <pre>
  * 'a' [lease i64][key]             empty: the key is attached to the lease
  * 'c' [revision i64][ordinal i32]  KeyChange: the history, including small values
- * 'e' [lease i64]                  the last deleted key of an ended lease that has more
  * 'h' [key]                        KeyChange without key and value: the key's last change
  * 'l' [lease i64]                  LeaseRecord
  * 'o' [user]                       Int64Value: the number of the user's leases
@@ -35,7 +34,6 @@ public record KeySpaceLayout(Namespace namespace) {
 
     private static final byte ATTACHMENT = 'a';
     private static final byte CHANGE = 'c';
-    private static final byte ENDED_LEASE = 'e';
     private static final byte HEAD = 'h';
     private static final byte LEASE = 'l';
     private static final byte OWNER = 'o';
@@ -131,10 +129,6 @@ public record KeySpaceLayout(Namespace namespace) {
         return finish(start(LEASE, Long.BYTES).putLong(id));
     }
 
-    public Bytes lastDeletedKey(long lease) {
-        return finish(start(ENDED_LEASE, Long.BYTES).putLong(lease));
-    }
-
     public Bytes leaseCount(String owner) {
         byte[] name = owner.getBytes(StandardCharsets.UTF_8);
         return finish(start(OWNER, name.length).put(name));
@@ -175,7 +169,6 @@ public record KeySpaceLayout(Namespace namespace) {
                                 yield isValid(change)
                                         && stored.equals(change(ChangePosition.of(change)));
                             }
-                            case ENDED_LEASE -> restBytes == Long.BYTES;
                             case HEAD -> isValid(MvccReader.parse(KeyChange.parser(), content));
                             case OWNER ->
                                     MvccReader.parse(Int64Value.parser(), content).getValue() > 0;

@@ -117,7 +117,7 @@ public final class MvccReader {
         return state.getWriteStartMs() != 0;
     }
 
-    /** Returns the rest of the pending write, which has no operations if there is none. */
+    /** Returns the rest of the pending write, which is empty if there is none. */
     public PendingWrite pendingWrite() {
         byte[] stored = storage.get(layout.pendingWrite());
         return stored == null
@@ -354,9 +354,7 @@ public final class MvccReader {
     }
 
     /** Visits the keys of a lease in order, until the visitor returns false. */
-    public void scanAttachedKeys(long lease, Predicate<ByteString> visitor) {
-        byte[] deleted = storage.get(layout.lastDeletedKey(lease));
-        ByteString from = deleted == null ? ByteString.EMPTY : ByteString.copyFrom(deleted);
+    public void scanAttachedKeys(long lease, ByteString from, Predicate<ByteString> visitor) {
         storage.scan(
                 layout.attachments(lease, from),
                 (key, _) -> visitor.test(layout.keyOfAttachment(key)));

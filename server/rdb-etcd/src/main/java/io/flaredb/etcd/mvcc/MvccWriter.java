@@ -133,13 +133,12 @@ public final class MvccWriter {
         batch.put(layout.state(), state.toByteArray());
     }
 
-    /** Stores the rest of a write, or deletes the record if no operation is left. */
     public void putPendingWrite(PendingWrite write) {
-        if (write.getOperationsCount() > 0) {
-            batch.put(layout.pendingWrite(), write.toByteArray());
-        } else {
-            batch.delete(layout.pendingWrite());
-        }
+        batch.put(layout.pendingWrite(), write.toByteArray());
+    }
+
+    public void deletePendingWrite() {
+        batch.delete(layout.pendingWrite());
     }
 
     public void putLease(long id, LeaseRecord lease) {
@@ -154,19 +153,9 @@ public final class MvccWriter {
         }
     }
 
-    /**
-     * Lets the next scan of an ended lease's keys start behind the tombstones of the deleted ones.
-     */
-    public void putLastDeletedKey(long lease, ByteString key) {
-        batch.put(layout.lastDeletedKey(lease), key.toByteArray());
-    }
-
-    /** Deletes the records of a lease that has no keys. */
-    public void deleteLease(long id, LeaseRecord lease) {
+    /** Deletes a lease that has no keys. */
+    public void deleteLease(long id) {
         batch.delete(layout.lease(id));
-        if (MvccReader.hasEnded(lease)) {
-            batch.delete(layout.lastDeletedKey(id));
-        }
     }
 
     /**

@@ -140,8 +140,8 @@ public final class RangeQuery {
             return visited;
         }
         long count = counter.count(keys(), before);
-        if (!isDescending()
-                && !hasFilter(request)) { // a client that reads in pages asks for this next
+        if (!isDescending() && !hasFilter(request)) {
+            // A client that reads in pages asks for this next.
             counter.remember(keysAfter(lastKey, false), before, count - matches);
         }
         return count;

@@ -148,11 +148,11 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
     }
 
     private static EntryPage.Builder encode(List<KeyValue> entries, int field) {
-        byte[] encoded =
-                new byte
-                        [entries.stream()
-                                .mapToInt(each -> CodedOutputStream.computeMessageSize(field, each))
-                                .sum()];
+        int sizeBytes =
+                entries.stream()
+                        .mapToInt(each -> CodedOutputStream.computeMessageSize(field, each))
+                        .sum();
+        byte[] encoded = new byte[sizeBytes];
         CodedOutputStream out = CodedOutputStream.newInstance(encoded);
         try {
             for (KeyValue each : entries) {

@@ -106,8 +106,10 @@ public final class EtcdStoreExtension implements StoreExtension {
                 yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
             }
             case LEASE_REVOKE ->
-                    leaseUpdate(request, call, Kind.DELETE)
-                            .withBlockedSince(reads.pendingWriteStart());
+                    RequestTraits.isRead(request)
+                            ? reads.replayRevocation(request.getReplayRevision())
+                            : leaseUpdate(request, call, Kind.DELETE)
+                                    .withBlockedSince(reads.pendingWriteStart());
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
                 if (count > MAX_RENEWALS) {

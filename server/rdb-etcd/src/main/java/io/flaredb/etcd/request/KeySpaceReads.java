@@ -106,6 +106,18 @@ final class KeySpaceReads {
         };
     }
 
+    /** Responds to a revocation once the pending write after a revision has deleted the keys. */
+    ExtensionOperation replayRevocation(long revision) {
+        return pointRead(
+                Permissions.NONE,
+                (_, state, _, _) -> {
+                    if (state.getRevision() == revision) {
+                        checkNoPendingWrite(state);
+                    }
+                    return KeySpaceResponse.newBuilder().setRevision(revision + 1);
+                });
+    }
+
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
         return snapshotRead(
                 Permissions.NONE,
@@ -187,6 +199,7 @@ final class KeySpaceReads {
         }
         reader.scanAttachedKeys(
                 id,
+                ByteString.EMPTY,
                 key -> !call.isReadable().test(Bytes.wrap(key.toByteArray())) || visitor.test(key));
     }
 

@@ -48,7 +48,7 @@ final class EntryStream extends InputStream {
     private final PageMemory memory;
     private final RequestContext context;
     private final EntryPageRequest.Builder request; // for the current page
-    private PageMemory.@Nullable Turn turn;
+    private PageMemory.@Nullable Permit permit;
     private @Nullable EntryPage page;
     private int offset;
 
@@ -94,9 +94,8 @@ final class EntryStream extends InputStream {
         offset += size;
         if (offset == encoded.size()) {
             request.getEntriesBuilder().setCount(remaining - page.getCount());
-            request.setAfterKey(
-                    ByteString.copyFrom(
-                            page.getLastKey().toByteArray())); // does not retain the page
+            // A copy does not retain the page.
+            request.setAfterKey(ByteString.copyFrom(page.getLastKey().toByteArray()));
             offset = 0;
             close();
         }
@@ -113,7 +112,7 @@ final class EntryStream extends InputStream {
         var read = KeySpaceRequest.newBuilder().setEntryPage(request).build();
         Deadline deadline = Deadline.after(KvProxy.MAX_TIMEOUT);
         while (!context.isCancelled()) {
-            turn = memory.acquire(context.caller(), sizeBytes);
+            permit = memory.acquire(context.caller(), sizeBytes);
             // Only the leader can hold the history.
             boolean usesReplica = list.getRange().getSerializable() && !keySpace.knowsLeader();
             try {
@@ -137,8 +136,8 @@ final class EntryStream extends InputStream {
                 }
                 Futures.poll(() -> true).join();
                 if (isUnavailable && !list.getRange().getSerializable()) {
-                    keySpace.state(LongRequestContext.of(context))
-                            .join(); // waits without the memory
+                    // Waits without the memory.
+                    keySpace.state(LongRequestContext.of(context)).join();
                 }
             }
         }
@@ -147,7 +146,7 @@ final class EntryStream extends InputStream {
 
     /** Drops the page if another call needs its memory. Reading then fetches the page again. */
     void yieldMemory() {
-        if (turn != null && turn.areOthersWaiting()) {
+        if (permit != null && permit.areOthersWaiting()) {
             close();
         }
     }
@@ -155,9 +154,9 @@ final class EntryStream extends InputStream {
     @Override
     public void close() {
         page = null;
-        if (turn != null) {
-            turn.release();
-            turn = null;
+        if (permit != null) {
+            permit.release();
+            permit = null;
         }
     }
 }

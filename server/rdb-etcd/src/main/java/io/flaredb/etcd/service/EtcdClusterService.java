@@ -34,7 +34,7 @@ public final class EtcdClusterService implements BindableService {
         this.hasTls = store.options().environment().accessControl().isEnabled();
     }
 
-    /** Makes this node a member. The other nodes list it after their next heartbeat. */
+    /** Makes this node a member. The other nodes list it after its next heartbeat. */
     public void publish(String clientUrl) {
         store.node().services().publish(serviceName, clientUrl);
     }

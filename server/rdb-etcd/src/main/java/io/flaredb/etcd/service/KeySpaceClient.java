@@ -101,7 +101,7 @@ public final class KeySpaceClient {
 
     /**
      * Returns the header for a method that sends no request of its own. If the leader does not
-     * respond soon, the header describes this store's replica, or else the last response. Never
+     * respond soon, the header describes this store's replica, or else the last refresh. Never
      * fails.
      */
     public CompletableFuture<ResponseHeader> currentHeader() {

@@ -40,7 +40,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The response of a range, a put, a deletion or a transaction. Its deferred lists are read while it
- * is sent, so its size does not depend on the heap. Not thread-safe.
+ * is sent, so the heap does not limit its size. Not thread-safe.
  */
 public final class KvResponse<R extends Message> {
     private static final Logger LOG = LoggerFactory.getLogger(KvResponse.class);

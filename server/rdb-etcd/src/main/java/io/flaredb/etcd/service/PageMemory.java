@@ -25,23 +25,23 @@ final class PageMemory {
     }
 
     /** Blocks until it is the caller's turn. A page that exceeds a user's share takes all of it. */
-    Turn acquire(CallerIdentity caller, long sizeBytes) {
+    Permit acquire(CallerIdentity caller, long sizeBytes) {
         Semaphore share =
                 byUser.computeIfAbsent(caller.userName(), _ -> new Semaphore(userBytes, true));
         int permits = Math.clamp(sizeBytes, 1, userBytes);
         share.acquireUninterruptibly(permits);
         total.acquireUninterruptibly(permits);
-        return new Turn(share, permits);
+        return new Permit(share, permits);
     }
 
     /** The memory of one page. */
-    final class Turn {
+    final class Permit {
         private final Semaphore share;
         private final int permits;
         private final LargeRequestMemory.Reservation counted =
                 LargeRequestMemory.OF_PROCESS.newReservation();
 
-        private Turn(Semaphore share, int permits) {
+        private Permit(Semaphore share, int permits) {
             this.share = share;
             this.permits = permits;
             counted.add(permits);

@@ -12,7 +12,6 @@ import io.grpc.Status;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.time.Duration;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
@@ -63,9 +62,7 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
         try {
             view = open(route);
         } catch (EtcdException e) {
-            if (!Objects.equals(
-                    e.getStatus().getDescription(),
-                    EtcdError.NO_LEADER.status().getDescription())) {
+            if (!EtcdError.NO_LEADER.isCauseOf(e)) {
                 throw e;
             }
             route = localReplica; // as in etcd, a survivor of a lost quorum can save its data

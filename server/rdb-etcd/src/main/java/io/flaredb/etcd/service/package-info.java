@@ -1,6 +1,6 @@
 /**
  * The gRPC services of etcd. They run on the event loops of any node, and pass each call to the
- * store's request path.
+ * store's request path. Large responses and snapshots use virtual threads.
  */
 @NullMarked
 package io.flaredb.etcd.service;

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * file holds keys but no values. Methods throw {@link SnapshotFileException}. Not thread-safe.
  */
 final class LastChangeIndex {
-    /** The place of a change in the snapshot file. */
+    /** The offset and size of a change in the snapshot file. */
     record Location(long position, int sizeBytes, boolean isDeletion) {}
 
     private record Item(ByteString key, int run, Location location) {}

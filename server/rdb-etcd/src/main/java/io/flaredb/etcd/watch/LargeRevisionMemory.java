@@ -34,8 +34,8 @@ final class LargeRevisionMemory {
     private final long maxBytes;
     private final WatchResources resources;
     private final Consumer<EtcdWatchStream> schedule;
-    private final SequencedMap<EtcdWatchStream, Long> sizes =
-            new LinkedHashMap<>(); // the oldest first
+    // The oldest first.
+    private final SequencedMap<EtcdWatchStream, Long> sizes = new LinkedHashMap<>();
     private final Map<EtcdWatchStream, Long> sendDeadlineNanos = new HashMap<>();
     private final SequencedSet<EtcdWatchStream> waiting = new LinkedHashSet<>();
     private final LargeRequestMemory.Reservation total =

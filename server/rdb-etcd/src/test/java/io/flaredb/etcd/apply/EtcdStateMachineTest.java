@@ -476,19 +476,21 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void laterEntriesDeleteTheKeysOfALargeLease() {
+    void severalEntriesDeleteTheKeysOfALargeLeaseInOneRevision() {
         apply(grant(7));
         putKeys(7, "a", "b", "c", "d", "e", "f", "g");
+        timeMillis += 11_000;
 
-        apply(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
-
-        assertThat(read(state().getRevision())).containsExactly("e=", "f=", "g=");
+        applyEntry(expire(7));
+        applyEntry(expire(7));
+        assertThat(read(state().getRevision())).hasSize(7);
         assertThat(apply(renew(7)).getRenewedLeases().getTtlsList()).containsExactly(0L);
-        apply(expire(7));
-        assertThat(read(state().getRevision())).containsExactly("g=");
-        apply(expire(7));
-        assertThat(read(state().getRevision())).isEmpty();
+
+        finishWrite();
+        assertThat(state().getRevision()).isEqualTo(9);
+        assertThat(read(9)).isEmpty();
         assertThat(reader().lease(7)).isNull();
+        assertThat(state().getLeaseCount()).isZero();
 
         apply(grant(7)); // starts at the first key again
         putKeys(7, "a");
@@ -500,14 +502,15 @@ class EtcdStateMachineTest {
     void endedLeaseIsNotScannedFromItsFirstKeyAgain() {
         apply(grant(7));
         putKeys(7, "a", "b", "c", "d", "e");
-        apply(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+        applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+        applyEntry(expire(7));
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
             // Stands in for a tombstone. A scan that reached it would report corruption.
             batch.extensions().put(LAYOUT.attachment(7, ByteString.copyFromUtf8("a")), new byte[0]);
             batch.commit();
         }
 
-        apply(expire(7));
+        finishWrite();
 
         assertThat(reader().lease(7)).isNull();
     }

@@ -43,7 +43,7 @@ final class ExtensionOperations {
     // The backoff grows with the age of a large write, because the retries slow that write down.
     private static final int AGE_PER_BACKOFF = 4;
     private static final long MIN_BACKOFF_MILLIS = 50;
-    private static final long MAX_BACKOFF_MILLIS = 1_000;
+    private static final long MAX_BACKOFF_MILLIS = 400;
 
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
@@ -173,7 +173,7 @@ final class ExtensionOperations {
                     scope,
                     id,
                     writer ->
-                            startInTurn(update, caller, writer)
+                            startUnlessBlocked(update, caller, writer)
                                     .thenApply(ResponseMapper::opaque)
                                     .thenApply(respond));
         }
@@ -195,7 +195,7 @@ final class ExtensionOperations {
                 });
     }
 
-    private CompletableFuture<CommandResult> startInTurn(
+    private CompletableFuture<CommandResult> startUnlessBlocked(
             ExtensionOperation.Update update, CallerIdentity caller, RegionWriter writer) {
         long sinceMillis = update.blockedSinceMillis().getAsLong();
         if (sinceMillis != 0) {

@@ -64,8 +64,8 @@ public final class CatchUpReader<
     private final WatchResources resources;
     private final SequencedSet<W> waiting = new LinkedHashSet<>();
     private final Map<W, SharedPage<P, E>> pages = new HashMap<>();
-    private final SequencedMap<SharedPage<P, E>, Set<W>> holders =
-            new LinkedHashMap<>(); // the oldest first
+    // The oldest first.
+    private final SequencedMap<SharedPage<P, E>, Set<W>> holders = new LinkedHashMap<>();
     private long heldBytes;
     private boolean reading;
     private boolean mayHaveWork;
