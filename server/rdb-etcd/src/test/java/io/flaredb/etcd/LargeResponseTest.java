@@ -20,6 +20,9 @@ import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.ResponseOp;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.rpc.ServerEnvironment;
@@ -39,6 +42,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Random;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -265,7 +269,7 @@ class LargeResponseTest {
     }
 
     @Test
-    void revocationOfALargeLeaseRespondsWhenOneRevisionHasDeletedAllKeys() {
+    void revocationOfALargeLeaseDeletesAllItsKeysInOneRevision() throws Exception {
         space.leases().leaseGrant(LeaseGrantRequest.newBuilder().setID(7).setTTL(600).build());
         long revision = loadLongKeys("leased/", 7);
 
@@ -274,6 +278,22 @@ class LargeResponseTest {
         assertThat(response.getHeader().getRevision()).isEqualTo(revision + 1);
         var keys = range("leased/", "leased0").setCountOnly(true).setRevision(revision + 1);
         assertThat(space.kv().range(keys.build()).getCount()).isZero();
+        space.kv().put(put("leased/later", "").build());
+        var watch = WatchGrpc.newBlockingV2Stub(space.channel()).watch();
+        var create =
+                WatchCreateRequest.newBuilder()
+                        .setKey(keys.getKey())
+                        .setRangeEnd(keys.getRangeEnd())
+                        .setStartRevision(revision + 1);
+        watch.write(WatchRequest.newBuilder().setCreateRequest(create).build());
+        List<Long> events = new ArrayList<>();
+        while (!events.contains(revision + 2)) {
+            Objects.requireNonNull(watch.read())
+                    .getEventsList()
+                    .forEach(each -> events.add(each.getKv().getModRevision()));
+        }
+        watch.cancel("done", null);
+        assertThat(events).hasSize(15 * 90 + 1);
     }
 
     @Test

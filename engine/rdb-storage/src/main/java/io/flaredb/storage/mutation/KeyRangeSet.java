@@ -76,4 +76,20 @@ public final class KeyRangeSet {
                 .map(entry -> new KeyRange(entry.getKey(), entry.getValue()))
                 .toList();
     }
+
+    /** Returns a range that contains the given one, and whose bounds have at most a size. */
+    public static KeyRange widen(KeyRange range, int maxKeyBytes) {
+        Bytes end = range.endExclusive();
+        return new KeyRange(
+                truncate(range.startInclusive(), maxKeyBytes),
+                end.size() <= maxKeyBytes
+                        ? end
+                        : KeyRange.startingWith(truncate(end, maxKeyBytes)).endExclusive());
+    }
+
+    private static Bytes truncate(Bytes key, int maxBytes) {
+        return key.size() <= maxBytes
+                ? key
+                : Bytes.wrap(Arrays.copyOf(key.unsafeArray(), maxBytes));
+    }
 }

@@ -132,14 +132,14 @@ final class EtcdLeases {
         var write = PendingWrite.newBuilder().setLease(id).build();
         var deletion = new LeaseDeletion(update, write, allowance.remainingBytes());
         if (deletion.isComplete()) {
-            var _ = deletion.execute();
+            var _ = deletion.execute(update.state().getRevision() + 1);
             return true;
         }
         boolean exceedsWholeAllowance = !allowance.hasUsedMemory();
         allowance.exhaust(); // or each further command could repeat the scan
         if (exceedsWholeAllowance) {
             update.writer().putLease(id, lease.withDeadline(new KeyExpiry.Deadline(0)));
-            new SteppedWrite(update).schedule(write);
+            new SteppedWrite(update).start(write);
         }
         return exceedsWholeAllowance;
     }

@@ -145,12 +145,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 case IMPORT_STEP ->
                         response.setState(
                                 new ImportExecutor(update).execute(request.getImportStep()));
-                case LEASE_REVOKE -> {
-                    leases.revoke(request.getLeaseRevoke().getID());
-                    if (MvccReader.hasPendingWrite(update.state())) {
-                        response.setReplayRevision(update.state().getRevision());
-                    }
-                }
+                case LEASE_REVOKE -> leases.revoke(request.getLeaseRevoke().getID());
                 case LEASE_RENEWAL ->
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
                 case ALARM ->

@@ -44,6 +44,15 @@ final class HistorySweeper {
         }
     }
 
+    /**
+     * Gives the replay and the watchers of a revision their time if it was compacted while pending.
+     */
+    void restartDelayFor(long revision) {
+        if (state.getSweepDeadlineMs() != 0 && state.getSweepTarget() >= revision) {
+            state.setSweepDeadlineMs(update.regionTimeMillis() + DELAY_MILLIS);
+        }
+    }
+
     private void schedule(long delayMillis) {
         state.setSweepTarget(state.getCompactRevision())
                 .setSweepOrdinal(0) // the last sweep has kept the changes of its target

@@ -6,6 +6,7 @@ import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.MvccWriter;
+import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -70,9 +71,9 @@ final class KeySpaceUpdate {
         }
     }
 
-    /** Makes the changes before a position visible, if its revision has any. */
+    /** Advances the key space to the revision of a position, if that revision has a change. */
     void publish(ChangePosition end) {
-        if (end.ordinal() > 0) {
+        if (end.ordinal() > 0 && end.revision() > state.getRevision()) {
             state.setRevision(end.revision());
         }
     }
@@ -99,12 +100,14 @@ final class KeySpaceUpdate {
                         ? allowance.forExpensiveWrite()
                         : allowance.forOrdinaryWrite(request.getSerializedSize());
         long revision = state.getRevision();
-        TxnPlan plan = TxnPlan.of(request, reader().metered(costBytes), revision);
+        ExtensionBatch changes = batch.extensions().newChild();
+        var tentative = new MvccWriter(changes, reader().layout(), PendingRevision.of(state));
+        TxnPlan plan = TxnPlan.of(request, tentative.reader().metered(costBytes), revision);
         if (request.hasPut()) { // etcd checks the lease first only outside a transaction
             checkLease(request.getPut());
         }
         plan.forEachOperation(operation -> {
-            checkKeyExists(operation.getRequestPut());
+            checkKeyExists(operation.getRequestPut(), tentative.reader());
             checkLease(operation.getRequestPut());
         });
         plan.checkRevisions(state.getCompactRevision(), revision);
@@ -112,13 +115,7 @@ final class KeySpaceUpdate {
             steps.start(plan);
             return null;
         }
-        ExtensionBatch changes = batch.extensions().newChild();
-        TxnRunner runner =
-                TxnRunner.writing(
-                        new MvccWriter(changes, reader().layout()),
-                        revision,
-                        costBytes,
-                        responseReads);
+        TxnRunner runner = TxnRunner.writing(tentative, revision, costBytes, responseReads);
         KeySpaceResponse response = runner.run(request, plan);
         batch.extensions().addAll(changes);
         state.setRevision(runner.revision());
@@ -131,9 +128,9 @@ final class KeySpaceUpdate {
         }
     }
 
-    private void checkKeyExists(PutRequest put) {
+    private void checkKeyExists(PutRequest put, MvccReader reader) {
         if ((put.getIgnoreValue() || put.getIgnoreLease())
-                && reader().get(put.getKey(), ChangePosition.after(state.getRevision())) == null) {
+                && reader.get(put.getKey(), ChangePosition.after(state.getRevision())) == null) {
             throw EtcdError.KEY_NOT_FOUND.exception();
         }
     }

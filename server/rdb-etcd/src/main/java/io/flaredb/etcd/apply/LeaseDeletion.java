@@ -40,9 +40,9 @@ final class LeaseDeletion {
     }
 
     /** Returns the rest of the deletion, or null if it has ended. */
-    @Nullable PendingWrite execute() {
+    @Nullable PendingWrite execute(long revision) {
         update.allowance().use(costBytes);
-        var position = new ChangePosition(update.state().getRevision() + 1, write.getOrdinal());
+        var position = new ChangePosition(revision, write.getOrdinal());
         for (ByteString key : keys) {
             update.writer()
                     .delete(

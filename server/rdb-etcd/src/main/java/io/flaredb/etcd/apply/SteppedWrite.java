@@ -11,6 +11,7 @@ import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
@@ -19,6 +20,7 @@ import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.rpc.ByteStrings;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -28,14 +30,17 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Executes an expensive write, or the deletion of a large lease, in as many log entries as its
- * changes need. The expiry scheduler proposes the later ones. All changes belong to the next
- * revision, which only the last step publishes, so the write is atomic. Until then, reads and lease
- * renewals continue, and other changes of keys wait.
+ * changes need. The expiry scheduler proposes the later ones. All changes belong to one {@link
+ * PendingRevision}, which makes the write atomic. Other expensive writes and the ends of leases
+ * wait meanwhile.
  */
 final class SteppedWrite {
     // The pause outlasts the backoff of the blocked writes.
     private static final long MIN_PAUSE_MILLIS = 300;
     private static final long MAX_PAUSE_MILLIS = 2_000;
+
+    /** Keeps the state small, because every write stores it. */
+    private static final int MAX_BOUND_BYTES = 256;
 
     private final KeySpaceUpdate update;
     private final KeySpaceState.Builder state;
@@ -48,43 +53,80 @@ final class SteppedWrite {
 
     /** Throws {@link BlockedException} if a write must be proposed again later. */
     void checkMayStart(boolean isExpensive) {
-        if (MvccReader.hasPendingWrite(state)
-                || (isExpensive && update.regionTimeMillis() < state.getWritePauseEndMs())) {
+        boolean isBusy =
+                MvccReader.hasPendingWrite(state)
+                        || update.regionTimeMillis() < state.getWritePauseEndMs();
+        if (isExpensive ? isBusy : PendingRevision.isUndecided(state)) {
             throw new BlockedException();
         }
     }
 
     /** Executes the first step of a checked plan, which may also be the last. */
     void start(TxnPlan plan) {
-        PendingWrite rest = step(writesOf(plan));
+        long revision = state.getRevision() + 1;
+        PendingWrite rest = step(writesOf(plan), revision);
         if (rest != null) {
-            schedule(rest);
+            schedule(rest, revision);
         }
     }
 
-    /** Leaves a write to later log entries. */
-    void schedule(PendingWrite rest) {
+    /** Deletes the keys of an ended lease in the next revision, which later log entries store. */
+    void start(PendingWrite leaseDeletion) {
+        state.setRevision(state.getRevision() + 1).setWriteLease(leaseDeletion.getLease());
+        schedule(leaseDeletion, state.getRevision());
+    }
+
+    private void schedule(PendingWrite rest, long revision) {
+        // The start is also the deadline of each step, so the steps follow each other at once.
+        state.setWriteRevision(revision)
+                .setWriteStartMs(Math.max(1, update.regionTimeMillis() - 1));
+        store(rest);
+    }
+
+    private void store(PendingWrite rest) {
         update.writer().putPendingWrite(rest);
-        // This is also the deadline of each step, so the steps follow each other at once.
-        state.setWriteStartMs(Math.max(1, update.regionTimeMillis() - 1));
+        rest.getOperationsList().stream()
+                .map(SteppedWrite::rangeOf)
+                .reduce(Range::span)
+                .ifPresent(this::lock);
+    }
+
+    private void lock(Range<Bytes> keys) {
+        Bytes end = keys.hasUpperBound() ? keys.upperEndpoint() : Bytes.EMPTY;
+        KeyRange locked =
+                KeyRangeSet.widen(new KeyRange(keys.lowerEndpoint(), end), MAX_BOUND_BYTES);
+        state.setWriteStartKey(ByteStrings.toProto(locked.startInclusive()))
+                .setWriteEndKey(ByteStrings.toProto(locked.endExclusive()));
     }
 
     /** Executes the next step of the pending write. */
     void resume() {
         PendingWrite write = update.reader().pendingWrite();
+        long revision = state.getWriteRevision();
         PendingWrite rest =
                 write.getLease() == 0
-                        ? step(write)
-                        : new LeaseDeletion(update, write, update.limits().stepBytes()).execute();
-        if (rest != null) {
-            update.writer().putPendingWrite(rest);
+                        ? step(write, revision)
+                        : new LeaseDeletion(update, write, update.limits().stepBytes())
+                                .execute(revision);
+        if (rest == null) {
+            finish();
         } else {
-            update.writer().deletePendingWrite();
-            long now = update.regionTimeMillis();
-            long pauseMillis =
-                    Math.clamp(now - state.getWriteStartMs(), MIN_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
-            state.clearWriteStartMs().setWritePauseEndMs(now + pauseMillis);
+            store(rest);
         }
+    }
+
+    private void finish() {
+        update.writer().deletePendingWrite();
+        new HistorySweeper(update).restartDelayFor(state.getWriteRevision());
+        long now = update.regionTimeMillis();
+        long pauseMillis =
+                Math.clamp(now - state.getWriteStartMs(), MIN_PAUSE_MILLIS, MAX_PAUSE_MILLIS);
+        state.setWritePauseEndMs(now + pauseMillis)
+                .clearWriteStartMs()
+                .clearWriteRevision()
+                .clearWriteStartKey()
+                .clearWriteEndKey()
+                .clearWriteLease();
     }
 
     /** Removes the overlap of deletions, so that a write scans each key at most once. */
@@ -94,10 +136,9 @@ final class SteppedWrite {
         plan.forEachOperation(operation -> {
             if (operation.hasRequestPut()) {
                 write.addOperations(operation);
-                deleted.remove(rangeOf(operation.getRequestPut().getKey(), ByteString.EMPTY));
+                deleted.remove(rangeOf(operation));
             } else if (operation.hasRequestDeleteRange()) {
-                DeleteRangeRequest deletion = operation.getRequestDeleteRange();
-                Range<Bytes> keys = rangeOf(deletion.getKey(), deletion.getRangeEnd());
+                Range<Bytes> keys = rangeOf(operation);
                 for (Range<Bytes> part : deleted.complement().subRangeSet(keys).asRanges()) {
                     write.addOperations(
                             deletionOf(
@@ -112,8 +153,12 @@ final class SteppedWrite {
         return write.build();
     }
 
-    private static Range<Bytes> rangeOf(ByteString key, ByteString rangeEnd) {
-        KeyRange keys = KeySpaceLayout.rangeOf(key, rangeEnd);
+    private static Range<Bytes> rangeOf(RequestOp write) {
+        DeleteRangeRequest deletion = write.getRequestDeleteRange();
+        KeyRange keys =
+                write.hasRequestPut()
+                        ? KeySpaceLayout.rangeOf(write.getRequestPut().getKey(), ByteString.EMPTY)
+                        : KeySpaceLayout.rangeOf(deletion.getKey(), deletion.getRangeEnd());
         Bytes start = keys.startInclusive();
         return keys.endExclusive().isEmpty()
                 ? Range.atLeast(start)
@@ -128,10 +173,10 @@ final class SteppedWrite {
     }
 
     /** Returns the rest of the write, or null if it has ended. */
-    private @Nullable PendingWrite step(PendingWrite write) {
+    private @Nullable PendingWrite step(PendingWrite write, long revision) {
         MvccReader reader = update.reader().metered(bytes -> costBytes += bytes);
         Deque<RequestOp> operations = new ArrayDeque<>(write.getOperationsList());
-        var position = new ChangePosition(state.getRevision() + 1, write.getOrdinal());
+        var position = new ChangePosition(revision, write.getOrdinal());
         while (!operations.isEmpty() && hasCapacity()) {
             RequestOp next = operations.remove();
             if (next.hasRequestPut()) {
@@ -149,8 +194,8 @@ final class SteppedWrite {
         }
         update.allowance().use(costBytes);
 
+        update.publish(position);
         if (operations.isEmpty()) {
-            update.publish(position);
             return null;
         }
         return PendingWrite.newBuilder()

@@ -93,13 +93,13 @@ public final class KeyCounts {
                         return --allowed >= 0;
                     }
                 };
-        if (Math.abs(before.revision() - known.before().revision()) > changes.allowed) {
+        ChangePosition from = Comparators.min(known.before(), before);
+        ChangePosition until = Comparators.max(known.before(), before);
+        if (until.revision() - from.revision() > changes.allowed
+                || !reader.hasAllChanges(from, until)) {
             return OptionalLong.empty();
         }
-        reader.scanChanges(
-                Comparators.min(known.before(), before),
-                Comparators.max(known.before(), before),
-                changes);
+        reader.scanChanges(from, until, changes);
         return changes.allowed < 0
                 ? OptionalLong.empty()
                 : OptionalLong.of(

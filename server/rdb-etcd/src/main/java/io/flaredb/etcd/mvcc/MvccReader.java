@@ -13,6 +13,7 @@ import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.ExtensionReader;
@@ -58,8 +59,19 @@ public final class MvccReader {
 
     private final ExtensionReader storage;
     private final KeySpaceLayout layout;
+    private final PendingRevision pending;
 
+    /** Creates a reader of the records as they are stored, regardless of a pending write. */
     public MvccReader(ExtensionReader storage, KeySpaceLayout layout) {
+        this(storage, layout, PendingRevision.NONE);
+    }
+
+    /**
+     * Creates a reader that throws {@link BlockedException} if a result depends on changes that are
+     * not stored yet.
+     */
+    public MvccReader(ExtensionReader storage, KeySpaceLayout layout, PendingRevision pending) {
+        this.pending = pending;
         this.storage = storage;
         this.layout = layout;
     }
@@ -69,7 +81,7 @@ public final class MvccReader {
      * all replicas.
      */
     public MvccReader metered(LongConsumer costBytes) {
-        return new MvccReader(new MeteredReader(storage, costBytes), layout);
+        return new MvccReader(new MeteredReader(storage, costBytes), layout, pending);
     }
 
     /** Lets an exhausted meter throw before the next read, which may be large. */
@@ -94,7 +106,7 @@ public final class MvccReader {
         byte[] stored = storage.get(layout.state());
         KeySpaceState state = stored == null ? INITIAL : parseState(stored);
         if (Long.compareUnsigned(versionBase, state.getVersionBase()) <= 0
-                || hasPendingWrite(state)) {
+                || PendingRevision.isUndecided(state)) {
             return state;
         }
         // This bound does not depend on the backup, so backups can be restored in any order.
@@ -112,7 +124,7 @@ public final class MvccReader {
                 .build();
     }
 
-    /** Returns whether a part of the next revision is stored. Reads do not see that part. */
+    /** Returns whether a write needs further log entries. See {@link PendingRevision}. */
     public static boolean hasPendingWrite(KeySpaceStateOrBuilder state) {
         return state.getWriteStartMs() != 0;
     }
@@ -149,6 +161,7 @@ public final class MvccReader {
 
     /** Returns a key's version before a position, or null if the key did not exist then. */
     public @Nullable KeyVersion get(ByteString key, ChangePosition before) {
+        pending.checkUnlocked(key, before);
         KeyChange head = head(key);
         return head == null ? null : versionBefore(key, head, before);
     }
@@ -170,7 +183,7 @@ public final class MvccReader {
             var skip = new ChangePosition(change.getSkipRevision(), change.getSkipOrdinal());
             change = change(skip.isBefore(before) ? previous : skip);
         }
-        if (change.getVersion() == 0) {
+        if (change.getVersion() == 0 || pending.hasDeleted(change, before)) {
             return null;
         }
         // Like a head, the result must not keep a value or a second copy of the key in memory.
@@ -204,6 +217,7 @@ public final class MvccReader {
             boolean isBackward,
             ChangePosition before,
             Predicate<KeyVersion> visitor) {
+        pending.checkUnlocked(keys, before);
         ExtensionReader.Visitor heads =
                 decoding((key, head) -> {
                     KeyVersion found = versionBefore(key, head, before);
@@ -231,6 +245,7 @@ public final class MvccReader {
 
     /** Counts the keys of a range. It reads the history only for a key whose head cannot tell. */
     long count(KeyRange keys, ChangePosition before) {
+        pending.checkUnlocked(keys, before);
         long[] count = {0};
         scanHeads(
                 keys,
@@ -239,7 +254,8 @@ public final class MvccReader {
                             head.getVersion() == 0
                                     ? !ChangePosition.of(head).isBefore(before)
                                             && ChangePosition.previousOf(head).isBefore(before)
-                                    : head.getCreateRevision() < before.revision();
+                                    : head.getCreateRevision() < before.revision()
+                                            && !pending.hasDeleted(head, before);
                     count[0] += isKnownToExist || versionBefore(key, head, before) != null ? 1 : 0;
                     return true;
                 });
@@ -278,13 +294,19 @@ public final class MvccReader {
 
     /**
      * Visits the stored changes between two positions in order, until the visitor returns false.
-     * They are complete from the compact revision on.
+     * They are complete from the compact revision on, except for those of a pending revision.
      */
     public void scanChanges(
             ChangePosition from, ChangePosition before, Predicate<KeyChange> visitor) {
+
         storage.scan(
                 new KeyRange(layout.change(from), layout.change(before)),
                 (_, stored) -> visitor.test(parse(KeyChange.parser(), stored)));
+    }
+
+    /** Returns false if a part of the pending revision lies between two positions. */
+    boolean hasAllChanges(ChangePosition from, ChangePosition before) {
+        return from.revision() > pending.revision() || !pending.startsBefore(before);
     }
 
     /** Returns the number of changes in a revision that has not been swept. Needs a snapshot. */

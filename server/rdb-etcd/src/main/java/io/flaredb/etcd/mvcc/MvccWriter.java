@@ -8,6 +8,7 @@ import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.PendingWrite;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.storage.engine.ExtensionBatch;
 import org.jspecify.annotations.Nullable;
 
@@ -23,11 +24,21 @@ public final class MvccWriter {
     private final ExtensionBatch batch;
     private final KeySpaceLayout layout;
     private final MvccReader reader;
+    private final PendingRevision pending;
 
     public MvccWriter(ExtensionBatch batch, KeySpaceLayout layout) {
+        this(batch, layout, PendingRevision.NONE);
+    }
+
+    /**
+     * Creates a writer that throws {@link BlockedException} for a key that the pending revision may
+     * still change.
+     */
+    public MvccWriter(ExtensionBatch batch, KeySpaceLayout layout, PendingRevision pending) {
+        this.pending = pending;
         this.batch = batch;
         this.layout = layout;
-        this.reader = new MvccReader(batch, layout);
+        this.reader = new MvccReader(batch, layout, pending);
     }
 
     /** Returns a reader that sees this writer's changes. */
@@ -37,7 +48,11 @@ public final class MvccWriter {
 
     /** Writes a key. The lease must exist, or be 0. */
     public void put(ChangePosition position, ByteString key, ByteString value, long lease) {
+        pending.checkUnlocked(key, position);
         KeyChange head = reader.head(key);
+        if (head != null && pending.hasDeleted(head, position)) {
+            throw new BlockedException();
+        }
         KeyChange.Builder change =
                 KeyChange.newBuilder().setLease(lease).setValueSize(value.size());
         if (head != null && head.getVersion() != 0) {

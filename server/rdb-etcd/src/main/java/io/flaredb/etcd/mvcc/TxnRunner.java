@@ -14,6 +14,7 @@ import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.ResponseOp;
 import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.kv.transaction.BlockedException;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
@@ -219,6 +220,11 @@ public final class TxnRunner {
                 return entries.read(request, position, operations);
             } catch (ResponseOmittedException _) {
                 omitsResponse = true;
+            } catch (BlockedException e) {
+                if (writer == null) {
+                    throw e;
+                }
+                omitsResponse = true; // another replica may have omitted this read
             }
         }
         return RangeResponse.newBuilder();

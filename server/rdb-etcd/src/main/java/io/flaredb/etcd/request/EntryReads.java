@@ -61,7 +61,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                 request.getReplayRevision(),
                 (reader, state, _, _) -> {
                     boolean isReplay = request.getReplayRevision() != 0;
-                    if (request.getReplayRevision() == state.getRevision()) {
+                    if (request.getReplayRevision() == state.getWriteRevision() - 1) {
                         KeySpaceReads.checkNoPendingWrite(state);
                     }
                     long revision = isReplay ? request.getReplayRevision() : state.getRevision();

@@ -106,10 +106,8 @@ public final class EtcdStoreExtension implements StoreExtension {
                 yield update(Permissions.ADMIN, request, call, Kind.DELETE, true, call.payload());
             }
             case LEASE_REVOKE ->
-                    RequestTraits.isRead(request)
-                            ? reads.replayRevocation(request.getReplayRevision())
-                            : leaseUpdate(request, call, Kind.DELETE)
-                                    .withBlockedSince(reads.pendingWriteStart());
+                    leaseUpdate(request, call, Kind.DELETE)
+                            .withBlockedSince(reads.blockedSinceMillis(request));
             case LEASE_RENEWAL -> {
                 int count = request.getLeaseRenewal().getIdsCount();
                 if (count > MAX_RENEWALS) {
@@ -175,7 +173,7 @@ public final class EtcdStoreExtension implements StoreExtension {
         }
         Kind kind = RequestTraits.mayPut(request) ? Kind.WRITE : Kind.DELETE;
         return update(permissions, request, call, kind, request.getIsExpensive(), call.payload())
-                .withBlockedSince(entries.reads().pendingWriteStart());
+                .withBlockedSince(entries.reads().blockedSinceMillis(request));
     }
 
     private static Permissions permissionsOf(KeySpaceRequest request, ExtensionCall call) {
@@ -212,7 +210,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 new Command.Extension(
                         call.namespace(), kind, needsStamp, Bytes.wrap(payload.toByteArray())),
                 request.getIsExpensive(),
-                () -> 0,
+                0,
                 result -> responseOf(result, denial, audit),
                 AdminActions.auditOf(request, call));
     }

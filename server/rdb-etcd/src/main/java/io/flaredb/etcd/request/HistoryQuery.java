@@ -6,6 +6,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.HistoryRequest;
@@ -106,7 +107,7 @@ final class HistoryQuery {
         ChangePosition until =
                 Comparators.min(
                         new ChangePosition(request.getUntilRevision(), request.getUntilOrdinal()),
-                        ChangePosition.after(state.getRevision()));
+                        ChangePosition.after(PendingRevision.lastCompleteRevision(state)));
         ChangePosition end = Comparators.max(from, until);
         page.setNextRevision(end.revision())
                 .setNextOrdinal(end.ordinal())

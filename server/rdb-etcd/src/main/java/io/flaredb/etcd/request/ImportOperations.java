@@ -56,7 +56,7 @@ final class ImportOperations {
                         true,
                         Bytes.wrap(call.payload().toByteArray())),
                 false,
-                () -> 0,
+                0,
                 result -> ByteStrings.toProto(result.retained()),
                 AdminActions.auditOf(request, call));
     }

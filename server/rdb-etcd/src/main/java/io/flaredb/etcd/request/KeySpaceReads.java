@@ -10,6 +10,8 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.mvcc.PendingRevision;
+import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.LeaseLeasesResponse;
@@ -19,26 +21,29 @@ import io.flaredb.etcd.proto.LeaseStatus;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
 import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.engine.ExtensionReader;
 import io.flaredb.storage.engine.ExtensionStorage;
 import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
-import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 
 /** Builds the read operations for one request to a key space. */
 final class KeySpaceReads {
+    private static final Duration PENDING_WRITE_BACKOFF = Duration.ofMillis(100);
 
     /** The read pool is sized for responses of about this size. */
     private static final int ORDINARY_BYTES = 4 << 20;
@@ -86,36 +91,39 @@ final class KeySpaceReads {
                 (_, state, _, _) -> KeySpaceResponse.newBuilder().setState(state));
     }
 
-    /** The node that has received the request retries it until the write has ended. */
     static void checkNoPendingWrite(KeySpaceState state) {
         if (MvccReader.hasPendingWrite(state)) {
-            throw RegionErrors.serverIsBusy();
+            throw pendingWriteError();
         }
     }
 
-    /**
-     * Supplies the start of the pending write, or 0. The supplier never blocks, so it may miss the
-     * write. It does not retain the request.
-     */
-    LongSupplier pendingWriteStart() {
-        ExtensionStorage storage = engine.extensions();
-        Bytes key = layout.state();
-        return () -> {
-            byte[] state = storage.getFromMemory(key);
-            return state == null ? 0 : MvccReader.parseState(state).getWriteStartMs();
-        };
+    /** The node that has received the request retries it until the write has ended. */
+    private static RegionException pendingWriteError() {
+        return RegionErrors.serverIsBusy(PENDING_WRITE_BACKOFF, "a large write is in progress");
     }
 
-    /** Responds to a revocation once the pending write after a revision has deleted the keys. */
-    ExtensionOperation replayRevocation(long revision) {
-        return pointRead(
-                Permissions.NONE,
-                (_, state, _, _) -> {
-                    if (state.getRevision() == revision) {
-                        checkNoPendingWrite(state);
-                    }
-                    return KeySpaceResponse.newBuilder().setRevision(revision + 1);
-                });
+    /**
+     * Returns the start of a pending write for which a write must wait, or 0. It reads only memory,
+     * so it may miss one.
+     */
+    long blockedSinceMillis(KeySpaceRequest write) {
+        byte[] stored = engine.extensions().getFromMemory(layout.state());
+        if (stored == null) {
+            return 0;
+        }
+        KeySpaceState state = MvccReader.parseState(stored);
+        return MvccReader.hasPendingWrite(state) && isBlocked(write, state)
+                ? state.getWriteStartMs()
+                : 0;
+    }
+
+    private static boolean isBlocked(KeySpaceRequest write, KeySpaceState state) {
+        PendingRevision pending = PendingRevision.of(state);
+        return write.getIsExpensive()
+                || write.hasLeaseRevoke()
+                || PendingRevision.isUndecided(state)
+                || RequestTraits.permissionsOf(write).keys().stream()
+                        .anyMatch(each -> pending.locks(each.range()));
     }
 
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
@@ -283,7 +291,7 @@ final class KeySpaceReads {
         KeySpaceState state = stateOf(storage, region);
         try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
-            if (MvccReader.hasPendingWrite(state)
+            if (PendingRevision.isUndecided(state)
                     && Long.compareUnsigned(
                                     engine.applyState(region.id()).versionBase(),
                                     state.getVersionBase())
@@ -297,7 +305,8 @@ final class KeySpaceReads {
                             "use Range to list the keys");
             KeySpaceResponse.Builder response =
                     query.run(
-                            new MvccReader(storage, layout).metered(progress::advance),
+                            new MvccReader(storage, layout, PendingRevision.of(state))
+                                    .metered(progress::advance),
                             state,
                             region,
                             size.andThen(_ -> reserve(reservation, size.usedBytes())));
@@ -307,6 +316,8 @@ final class KeySpaceReads {
             return response.build().toByteString();
         } catch (EtcdException e) {
             return e.toResponse().toByteString();
+        } catch (BlockedException _) {
+            throw pendingWriteError();
         }
     }
 

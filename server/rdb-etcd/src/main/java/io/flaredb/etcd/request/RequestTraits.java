@@ -59,11 +59,11 @@ public final class RequestTraits {
                                     && request.getRange().getRevision() <= 0
                             ? KvMethod.EXTENSION_GET
                             : KvMethod.EXTENSION_SCAN;
-            case PUT, DELETE_RANGE, TXN, LEASE_REVOKE ->
+            case PUT, DELETE_RANGE, TXN ->
                     isRead(request) ? KvMethod.EXTENSION_SCAN : KvMethod.EXTENSION_WRITE;
             case STATE, REQUEST_NOT_SET -> KvMethod.EXTENSION_GET;
             case LEASE_TIME_TO_LIVE, LEASE_LEASES, LEASE_PAGE -> KvMethod.EXTENSION_SCAN;
-            case COMPACT, LEASE_GRANT, DUE_WORK -> KvMethod.EXTENSION_WRITE;
+            case COMPACT, LEASE_GRANT, LEASE_REVOKE, DUE_WORK -> KvMethod.EXTENSION_WRITE;
             case HISTORY, ENTRY_PAGE -> KvMethod.EXTENSION_SCAN;
             case LEASE_RENEWAL -> KvMethod.EXTENSION_RENEW;
             case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
@@ -112,7 +112,7 @@ public final class RequestTraits {
                 : request.getRange().getSerializable();
     }
 
-    /** Returns whether a put, a deletion, a transaction or a revocation needs no log entry. */
+    /** Returns whether a put, a deletion or a transaction needs no log entry. */
     static boolean isRead(KeySpaceRequest request) {
         return request.getReplayRevision() != 0
                 || (request.hasTxn()

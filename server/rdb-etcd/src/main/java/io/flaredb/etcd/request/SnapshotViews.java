@@ -7,6 +7,7 @@ import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.SnapshotPage;
@@ -96,10 +97,14 @@ final class SnapshotViews {
                     new MvccReader(data.extensions(), layout)
                             .state(engine.applyState(region.id()).versionBase());
             MvccReader.checkNotImporting(state);
+            if (region.state().leader() != null) { // without a quorum, the write would never end
+                KeySpaceReads.checkNoPendingWrite(state);
+            }
+            long revision = PendingRevision.lastCompleteRevision(state);
             long id = ThreadLocalRandom.current().nextLong();
-            views.put(id, new View(data, state.getRevision(), new AtomicBoolean(true)));
+            views.put(id, new View(data, revision, new AtomicBoolean(true)));
             closeWhenIdle(id);
-            response.setRevision(state.getRevision())
+            response.setRevision(revision)
                     .getSnapshotPageBuilder()
                     .getNextBuilder()
                     .setViewId(id)

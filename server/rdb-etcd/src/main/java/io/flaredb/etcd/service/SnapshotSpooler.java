@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace) {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotSpooler.class);
 
-    private static final int MAX_ATTEMPTS = 5;
+    private static final int MAX_ATTEMPTS = 12;
     private static final RequestContext PAGE_CONTEXT =
             KeySpaceClient.asNode(Duration.ofSeconds(30));
 
@@ -49,7 +49,11 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
             try {
                 return attempt(file.truncate(0));
             } catch (EtcdException e) {
-                if (e.getStatus().getCode() != Status.Code.ABORTED || attempt == MAX_ATTEMPTS) {
+                // Opening a view times out during a large write.
+                boolean isTransient =
+                        e.getStatus().getCode() == Status.Code.ABORTED
+                                || EtcdError.TIMED_OUT.isCauseOf(e);
+                if (!isTransient || attempt == MAX_ATTEMPTS) {
                     throw e;
                 }
             }

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.watch;
 
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.HistoryRequest;
@@ -55,7 +56,7 @@ final class HistoryFeed {
         return polling && revision() < revision;
     }
 
-    /** Adds a watcher. A stopped feed starts after the given state. */
+    /** Adds a watcher. A stopped feed starts after the state's last complete revision. */
     void add(EtcdWatcher watcher, KeySpaceState state) {
         watchers.add(watcher);
         index.add(watcher.range(), watcher);
@@ -63,7 +64,7 @@ final class HistoryFeed {
         if (!polling) {
             polling = true;
             versionBase = state.getVersionBase();
-            restartAt(ChangePosition.after(state.getRevision()));
+            restartAt(ChangePosition.after(PendingRevision.lastCompleteRevision(state)));
             poll(0);
         }
         watcher.markPending(watcher.next(), end);

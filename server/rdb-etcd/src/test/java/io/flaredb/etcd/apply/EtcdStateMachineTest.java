@@ -20,11 +20,14 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.mvcc.RangeQuery;
+import io.flaredb.etcd.mvcc.ResponseEntries;
 import io.flaredb.etcd.mvcc.TxnPlan;
 import io.flaredb.etcd.mvcc.TxnRunner;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.Compare;
+import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
@@ -62,6 +65,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
+import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -225,7 +229,7 @@ class EtcdStateMachineTest {
         applyEntry(request().setTxn(txn).setIsExpensive(true));
         apply(sweep());
 
-        assertThat(state().getRevision()).isEqualTo(5);
+        assertThatThrownBy(() -> read(6)).isInstanceOf(BlockedException.class);
         assertThat(read(5)).containsExactly("a=", "b=", "c=", "d=");
         finishWrite();
         assertThat(read(state().getRevision())).containsExactly("z=new");
@@ -238,12 +242,12 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void pendingWriteDelaysOtherChangesOfKeysButNoRenewal() {
+    void pendingWriteDelaysChangesOfItsKeysAndExpiryButNoRenewal() {
         apply(grant(7));
         putKeys(7, "a", "b", "c", "d", "z");
         applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
 
-        assertThatThrownBy(() -> putKeys(0, "x")).isInstanceOf(BlockedException.class);
+        assertThatThrownBy(() -> putKeys(0, "d")).isInstanceOf(BlockedException.class);
         assertThat(apply(renew(7)).getRenewedLeases().getTtlsList()).containsExactly(10L);
         timeMillis += 11_000;
         while (reader().lease(7) != null) {
@@ -254,6 +258,19 @@ class EtcdStateMachineTest {
         assertThatThrownBy(() -> applyEntry(request().setPut(put("x", "")).setIsExpensive(true)))
                 .isInstanceOf(BlockedException.class);
         putKeys(0, "x");
+    }
+
+    @Test
+    void pendingWriteLetsOtherKeysChangeInLaterRevisions() {
+        putKeys(0, "a", "b", "c", "d");
+        startWrite(delete("a", "e"));
+
+        putKeys(0, "x");
+
+        assertThat(MvccReader.hasPendingWrite(state())).isTrue();
+        finishWrite();
+        assertThat(read(6)).isEmpty();
+        assertThat(read(7)).containsExactly("x=");
     }
 
     @Test
@@ -273,22 +290,138 @@ class EtcdStateMachineTest {
     }
 
     @Test
-    void leaderProposesNoPutWhileAWriteIsPending() {
+    void leaderProposesNoPutOfAKeyThatAPendingWriteLocks() {
         putKeys(0, "a", "b", "c", "d");
-        var call =
-                new ExtensionCall(
-                        LAYOUT.namespace(),
-                        request().setPut(put("x", "")).build().toByteString(),
-                        "",
-                        true,
-                        _ -> true,
-                        _ -> {});
-        var put = (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
 
-        applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
-        assertThat(put.blockedSinceMillis().getAsLong()).isPositive();
+        startWrite(delete("a", "e"));
+        assertThat(preparePut("d").blockedSinceMillis()).isPositive();
+        assertThat(preparePut("x").blockedSinceMillis()).isZero();
+
         finishWrite();
-        assertThat(put.blockedSinceMillis().getAsLong()).isZero();
+        assertThat(preparePut("d").blockedSinceMillis()).isZero();
+    }
+
+    private ExtensionOperation.Update preparePut(String key) {
+        ByteString payload = request().setPut(put(key, "")).build().toByteString();
+        var call = new ExtensionCall(LAYOUT.namespace(), payload, "", true, _ -> true, _ -> {});
+        return (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
+    }
+
+    @Test
+    void requestsBetweenTheStepsOfWritesSeeWholeRevisions() {
+        long seed = Long.getLong("flaredb.test.seed", System.nanoTime());
+        System.out.println("seed " + seed);
+        Random random = new Random(seed);
+        // The keys and their leases, by revision.
+        List<TreeMap<String, Long>> expected =
+                new ArrayList<>(Collections.nCopies(2, new TreeMap<>()));
+
+        for (int i = 0; i < 5_000; i++) {
+            timeMillis += 100;
+            try {
+                TreeMap<String, Long> next = new TreeMap<>(expected.getLast());
+                if (changeRandomly(random, next)) {
+                    expected.add(next);
+                }
+                long revision = Math.max(1, state().getRevision() - random.nextInt(4));
+                assertRange(expected.get((int) revision), revision, randomKey(random));
+            } catch (BlockedException _) {
+                // The request had no effect.
+            }
+        }
+
+        finishWrite();
+        assertThat(state().getRevision()).isEqualTo(expected.size() - 1);
+        for (int revision = 1; revision < expected.size(); revision += 20) {
+            assertRange(expected.get(revision), revision, "z");
+        }
+    }
+
+    private static String randomKey(Random random) {
+        return Character.toString('a' + random.nextInt(16));
+    }
+
+    /** Applies one log entry, and returns whether it must take a revision. */
+    private boolean changeRandomly(Random random, TreeMap<String, Long> keys) {
+        String key = randomKey(random);
+        switch (random.nextInt(20)) {
+            case 0 -> {
+                String end = Character.toString(key.charAt(0) + 6);
+                startWrite(delete(key, end));
+                return keys.subMap(key, end).keySet().removeIf(_ -> true);
+            }
+            case 1 -> {
+                applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+                return keys.values().removeIf(lease -> lease == 7);
+            }
+            case 2 -> {
+                applyEntry(request().setDeleteRange(delete(key, "")));
+                return keys.remove(key) != null;
+            }
+            case 3, 4, 5, 6, 7, 8, 9 -> {
+                applyEntry(sweep(), grant(7));
+                return false;
+            }
+            default -> {
+                long lease = random.nextInt(4) == 0 || reader().liveLease(7) == null ? 0 : 7;
+                applyEntry(request().setPut(put(key, "").setLease(lease)));
+                keys.put(key, lease);
+                return true;
+            }
+        }
+    }
+
+    private void assertRange(TreeMap<String, Long> keys, long revision, String end) {
+        var entries =
+                ResponseEntries.ofRead(clientReader(), new KeyCounts().on(clientReader(), state()));
+        ChangePosition position = ChangePosition.after(revision);
+        assertThat(entries.read(range("a", end).build(), position, 0).getKvsList())
+                .map(each -> Map.entry(each.getKey().toStringUtf8(), each.getLease()))
+                .containsExactlyElementsOf(keys.headMap(end).entrySet());
+        assertThat(entries.read(range("a", end).setCountOnly(true).build(), position, 0).getCount())
+                .isEqualTo(keys.headMap(end).size());
+    }
+
+    @Test
+    void cachedCountOmitsTheKeysOfALeaseThatAreStillBeingDeleted() {
+        apply(grant(7));
+        putKeys(7, IntStream.range(100, 300).mapToObj(i -> "k" + i).toArray(String[]::new));
+        KeyCounts counts = new KeyCounts();
+        assertThat(
+                        counts.on(clientReader(), state())
+                                .count(KeyRange.ALL, ChangePosition.after(201)))
+                .isEqualTo(200);
+
+        applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+
+        assertThat(
+                        counts.on(clientReader(), state())
+                                .count(KeyRange.ALL, ChangePosition.after(202)))
+                .isZero();
+    }
+
+    @Test
+    void pendingDeletionOfDeletedKeysTakesNoRevision() {
+        putKeys(0, "a", "b", "c", "d");
+        apply(request().setDeleteRange(delete("a", "e")));
+
+        startWrite(delete("a", "e"));
+        assertThatThrownBy(() -> putKeys(0, "x")).isInstanceOf(BlockedException.class);
+        finishWrite();
+
+        assertThat(state().getRevision()).isEqualTo(6);
+    }
+
+    @Test
+    void sweepOfAPendingRevisionWaitsFromItsEnd() {
+        putKeys(0, "a", "b", "c", "d");
+        startWrite(delete("a", "e"));
+        apply(compact(6));
+        timeMillis += 60_000;
+
+        finishWrite();
+
+        assertThat(state().getSweepDeadlineMs()).isGreaterThan(timeMillis);
     }
 
     @Test
@@ -296,7 +429,8 @@ class EtcdStateMachineTest {
         putKeys(0, "a", "b", "c", "d");
         applyEntry(request().setDeleteRange(delete("a", "e")).setIsExpensive(true));
 
-        assertThat(read(revisionAfterRestoreAt("2027-01-01T00:00:00Z"))).hasSize(4);
+        long restored = revisionAfterRestoreAt("2027-01-01T00:00:00Z");
+        assertThatThrownBy(() -> read(restored)).isInstanceOf(BlockedException.class);
         finishWrite();
         assertThat(state().getRevision()).isGreaterThan(1L << 31);
         assertThat(read(state().getRevision())).isEmpty();
@@ -483,7 +617,9 @@ class EtcdStateMachineTest {
 
         applyEntry(expire(7));
         applyEntry(expire(7));
-        assertThat(read(state().getRevision())).hasSize(7);
+        assertThat(read(8)).hasSize(7);
+        assertThat(read(9)).isEmpty();
+        assertThatThrownBy(() -> putKeys(0, "g")).isInstanceOf(BlockedException.class);
         assertThat(apply(renew(7)).getRenewedLeases().getTtlsList()).containsExactly(0L);
 
         finishWrite();
@@ -715,6 +851,10 @@ class EtcdStateMachineTest {
         return second;
     }
 
+    private void startWrite(DeleteRangeRequest.Builder deletion) {
+        applyEntry(request().setDeleteRange(deletion).setIsExpensive(true));
+    }
+
     private void finishWrite() {
         while (MvccReader.hasPendingWrite(state())) {
             apply(sweep());
@@ -753,6 +893,10 @@ class EtcdStateMachineTest {
         return new MvccReader(engine.extensions(), LAYOUT);
     }
 
+    private MvccReader clientReader() {
+        return new MvccReader(engine.extensions(), LAYOUT, PendingRevision.of(state()));
+    }
+
     private KeySpaceState state() {
         return reader().state(engine.applyState(REGION).versionBase());
     }
@@ -760,7 +904,7 @@ class EtcdStateMachineTest {
     private List<String> read(long revision) {
         var all =
                 new RangeQuery(
-                        reader(),
+                        clientReader(),
                         range("\0", "\0").build(),
                         ChangePosition.after(revision),
                         Long.MAX_VALUE);

@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** A validated request of an extension. Its functions return the payload of the response. */
@@ -60,19 +59,18 @@ public sealed interface ExtensionOperation {
      * @param isExpensive whether applying it may take long. A store proposes one such write of each
      *     user at a time.
      * @param blockedSinceMillis the region time since which the state machine blocks such writes,
-     *     or 0. Proposing a blocked write would only fill the log. The supplier must return at
-     *     once.
+     *     or 0. Proposing a blocked write would only fill the log.
      * @param audit describes an administrative action. Null for other writes.
      */
     record Update(
             Permissions permissions,
             Command.Extension command,
             boolean isExpensive,
-            LongSupplier blockedSinceMillis,
+            long blockedSinceMillis,
             Function<CommandResult.Opaque, ByteString> response,
             @Nullable Function<CommandResult.Opaque, AuditEntry> audit)
             implements ExtensionOperation {
-        public Update withBlockedSince(LongSupplier millis) {
+        public Update withBlockedSince(long millis) {
             return new Update(permissions, command, isExpensive, millis, response, audit);
         }
     }

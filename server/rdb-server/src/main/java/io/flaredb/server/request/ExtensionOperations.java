@@ -168,7 +168,7 @@ final class ExtensionOperations {
                     }
                     return responseOf(response.apply(opaque), prefix, router.findLed(prefix));
                 };
-        if (update.isExpensive() || update.blockedSinceMillis().getAsLong() != 0) {
+        if (update.isExpensive() || update.blockedSinceMillis() != 0) {
             return new KvOperation.Transact<>(
                     scope,
                     id,
@@ -197,7 +197,7 @@ final class ExtensionOperations {
 
     private CompletableFuture<CommandResult> startUnlessBlocked(
             ExtensionOperation.Update update, CallerIdentity caller, RegionWriter writer) {
-        long sinceMillis = update.blockedSinceMillis().getAsLong();
+        long sinceMillis = update.blockedSinceMillis();
         if (sinceMillis != 0) {
             long ageMillis = writer.region().clock().nowMillis() - sinceMillis;
             long backoffMillis =

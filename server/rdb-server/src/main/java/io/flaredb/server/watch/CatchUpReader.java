@@ -1,11 +1,9 @@
 package io.flaredb.server.watch;
 
 import com.google.common.collect.Lists;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -162,7 +160,8 @@ public final class CatchUpReader<
         /** Returns a superset of the watched keys. */
         public KeyRangeSet filter() {
             KeyRangeSet exact = new KeyRangeSet();
-            watchers.forEach(each -> exact.add(shorten(each.backlog().range())));
+            watchers.forEach(each ->
+                    exact.add(KeyRangeSet.widen(each.backlog().range(), MAX_FILTER_KEY_BYTES)));
             List<KeyRange> ranges = exact.ranges();
             KeyRangeSet coarse = new KeyRangeSet();
             for (List<KeyRange> neighbors :
@@ -207,20 +206,5 @@ public final class CatchUpReader<
         public void fail() {
             reading = false;
         }
-    }
-
-    private static KeyRange shorten(KeyRange range) {
-        Bytes end = range.endExclusive();
-        return new KeyRange(
-                truncate(range.startInclusive()),
-                end.size() <= MAX_FILTER_KEY_BYTES
-                        ? end
-                        : KeyRange.startingWith(truncate(end)).endExclusive());
-    }
-
-    private static Bytes truncate(Bytes key) {
-        return key.size() <= MAX_FILTER_KEY_BYTES
-                ? key
-                : Bytes.wrap(Arrays.copyOf(key.unsafeArray(), MAX_FILTER_KEY_BYTES));
     }
 }
