@@ -20,7 +20,6 @@ import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;
-import io.grpc.Deadline;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -65,10 +64,14 @@ final class RecipeCall {
         this.leases = leases;
         this.watches = watches;
         this.memory = memory;
-        Deadline deadline = Context.current().getDeadline();
-        BooleanSupplier isAborted = () -> abortStatus.get() != null;
-        this.context = new CompositeCall(caller, logName, deadline, isAborted, false);
-        this.readContext = new CompositeCall(caller, logName, deadline, isAborted, true);
+        this.context =
+                new CompositeCall(caller, logName, Context.current().getDeadline(), () -> false);
+        this.readContext =
+                new CompositeCall(
+                        caller,
+                        logName,
+                        Context.current().getDeadline(),
+                        () -> abortStatus.get() != null);
     }
 
     /** Reserves the memory of the call itself. Call it first. */

@@ -14,30 +14,24 @@ import org.jspecify.annotations.Nullable;
  * The context of an etcd call that consists of other requests, such as {@code Lock}.
  *
  * @param logName the name under which logs list these requests
- * @param isCancellable whether an abort of the call cancels them
  */
 public record CompositeCall(
         CallerIdentity caller,
         String logName,
         @Nullable Deadline deadline,
-        BooleanSupplier isAborted,
-        boolean isCancellable)
+        BooleanSupplier isAbandoned)
         implements RequestContext {
     @Override
     public boolean isCancelled() {
-        return isCancellable && isAborted.getAsBoolean();
+        return isAbandoned.getAsBoolean();
     }
 
     /**
      * A request gets at least about the default timeout, because a call cleans up after its
-     * deadline. The cleanup gets no more, because a late deletion could overtake a retry of the
-     * call.
+     * deadline.
      */
     @Override
-    public @Nullable Duration remainingTime() {
-        if (deadline == null && !isAborted.getAsBoolean()) {
-            return null;
-        }
+    public Duration remainingTime() {
         long nanos = deadline == null ? 0 : deadline.timeRemaining(TimeUnit.NANOSECONDS);
         return Comparators.max(Duration.ofNanos(nanos), KvProxy.timeoutFor(null));
     }

@@ -6,7 +6,6 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.Deadline;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
 class CompositeCallTest {
@@ -16,23 +15,11 @@ class CompositeCallTest {
         assertThat(withHoursLeft(-1).remainingTime()).hasSeconds(5);
     }
 
-    @Test
-    void requestsHaveNoDeadlineIfTheCallHasNoneUntilItIsAborted() {
-        AtomicBoolean aborted = new AtomicBoolean();
-        var writes = new CompositeCall(CallerIdentity.NODE, "EtcdLock", null, aborted::get, false);
-        assertThat(writes.remainingTime()).isNull();
-
-        aborted.set(true);
-        assertThat(writes.remainingTime()).hasSeconds(5);
-        assertThat(writes.isCancelled()).isFalse();
-    }
-
     private static CompositeCall withHoursLeft(int hours) {
         return new CompositeCall(
                 CallerIdentity.NODE,
                 "EtcdLock",
                 Deadline.after(hours, TimeUnit.HOURS),
-                () -> false,
-                false);
+                () -> false);
     }
 }
