@@ -39,8 +39,11 @@ final class EtcdLeases {
         if (request.getTTL() > KeySpaceLayout.MAX_TTL_SECONDS) {
             throw EtcdError.LEASE_TTL_TOO_LARGE.exception();
         }
-        if (update.reader().lease(request.getID()) != null) {
-            throw EtcdError.LEASE_EXISTS.exception();
+        LeaseRecord existing = update.reader().lease(request.getID());
+        if (existing != null) {
+            throw MvccReader.hasEnded(existing)
+                    ? new BlockedException()
+                    : EtcdError.LEASE_EXISTS.exception();
         }
         long count = update.state().getLeaseCount();
         if (count >= update.limits().leases()) {

@@ -11,6 +11,7 @@ import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.PendingRevision;
+import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -22,6 +23,8 @@ import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
 import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
@@ -117,13 +120,28 @@ final class KeySpaceReads {
                 : 0;
     }
 
-    private static boolean isBlocked(KeySpaceRequest write, KeySpaceState state) {
+    private boolean isBlocked(KeySpaceRequest write, KeySpaceState state) {
         PendingRevision pending = PendingRevision.of(state);
         return write.getIsExpensive()
                 || write.hasLeaseRevoke()
                 || PendingRevision.isUndecided(state)
                 || RequestTraits.permissionsOf(write).keys().stream()
-                        .anyMatch(each -> pending.locks(each.range()));
+                        .anyMatch(each ->
+                                pending.locks(each.range()) || changesKeyOf(pending.lease(), each));
+    }
+
+    private boolean changesKeyOf(long lease, ExtensionOperation.KeyPermission operation) {
+        if (lease == 0 || operation.access() == KeyAccess.READ) {
+            return false;
+        }
+        try {
+            KeyChange head =
+                    new MvccReader(new MemoryReader(engine.extensions()), layout)
+                            .head(ByteStrings.toProto(operation.range().startInclusive()));
+            return head != null && head.getLease() == lease;
+        } catch (MemoryMiss _) {
+            return false;
+        }
     }
 
     ExtensionOperation timeToLive(LeaseTimeToLiveRequest request) {
@@ -160,7 +178,7 @@ final class KeySpaceReads {
         int limit = Math.min(request.getLimit(), MAX_LEASE_PAGE);
         return snapshotRead(
                 Permissions.NONE,
-                (reader, _, region, _) -> {
+                (reader, state, region, _) -> {
                     var page = LeasePage.newBuilder();
                     long first = request.getFromId();
                     LeaseRecord selected = reader.liveLease(first);
@@ -174,6 +192,7 @@ final class KeySpaceReads {
                                                                 .getLeasesCount()
                                                         < limit);
                     } else if (selected != null) {
+                        checkNoPendingWrite(state);
                         scanReadableKeys(
                                 reader,
                                 first,

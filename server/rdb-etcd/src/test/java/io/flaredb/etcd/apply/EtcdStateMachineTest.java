@@ -279,9 +279,11 @@ class EtcdStateMachineTest {
         var deletion = request().setDeleteRange(delete("a", "e")).setIsExpensive(true);
         applyEntry(deletion);
         timeMillis += 60_000;
-        finishWrite();
+        while (MvccReader.hasPendingWrite(state())) {
+            apply(sweep());
+        }
 
-        timeMillis += 1_000;
+        timeMillis += 1_500;
         assertThatThrownBy(() -> applyEntry(deletion)).isInstanceOf(BlockedException.class);
         putKeys(0, "x");
 
@@ -299,6 +301,18 @@ class EtcdStateMachineTest {
 
         finishWrite();
         assertThat(preparePut("d").blockedSinceMillis()).isZero();
+    }
+
+    @Test
+    void leaderProposesNoPutOfAKeyWhoseLeaseIsBeingDeleted() {
+        apply(grant(7));
+        putKeys(7, "a", "b", "c", "d");
+        putKeys(0, "x");
+
+        applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+
+        assertThat(preparePut("d").blockedSinceMillis()).isPositive();
+        assertThat(preparePut("x").blockedSinceMillis()).isZero();
     }
 
     private ExtensionOperation.Update preparePut(String key) {
@@ -359,7 +373,8 @@ class EtcdStateMachineTest {
                 return keys.remove(key) != null;
             }
             case 3, 4, 5, 6, 7, 8, 9 -> {
-                applyEntry(sweep(), grant(7));
+                applyEntry(sweep());
+                applyEntry(grant(7));
                 return false;
             }
             default -> {
@@ -620,6 +635,7 @@ class EtcdStateMachineTest {
         assertThat(read(8)).hasSize(7);
         assertThat(read(9)).isEmpty();
         assertThatThrownBy(() -> putKeys(0, "g")).isInstanceOf(BlockedException.class);
+        assertThatThrownBy(() -> apply(grant(7))).isInstanceOf(BlockedException.class);
         assertThat(apply(renew(7)).getRenewedLeases().getTtlsList()).containsExactly(0L);
 
         finishWrite();
@@ -859,7 +875,7 @@ class EtcdStateMachineTest {
         while (MvccReader.hasPendingWrite(state())) {
             apply(sweep());
         }
-        timeMillis += 500;
+        timeMillis = Math.max(timeMillis, state().getWritePauseEndMs());
     }
 
     @CanIgnoreReturnValue
