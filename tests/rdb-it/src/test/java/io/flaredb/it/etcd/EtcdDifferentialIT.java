@@ -14,7 +14,9 @@ import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseLeasesRequest;
+import io.flaredb.etcd.proto.LeaseLeasesResponse;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.etcd.proto.LeaseStatus;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
@@ -37,6 +39,7 @@ import io.grpc.stub.BlockingClientCall;
 import io.grpc.stub.ClientCalls;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -74,6 +77,9 @@ class EtcdDifferentialIT {
     private long revision = 1;
     private long compactRevision;
 
+    /** Only etcd's leader knows when leases expire, so its followers list them in any order. */
+    private boolean ignoresLeaseOrder;
+
     @Test
     @SuppressWarnings("SystemOut")
     void respondsLikeEtcd(@TempDir Path directory) throws Exception {
@@ -107,6 +113,7 @@ class EtcdDifferentialIT {
         try (ReferenceCluster reference = new ReferenceCluster(directory);
                 EtcdCluster tested = new EtcdCluster(directory)) {
             requests.omitRevisionsInTransactions();
+            ignoresLeaseOrder = true;
             etcd = new ClusterObserver(reference.addresses());
             flaredb = new ClusterObserver(tested.addresses());
             compareMembers(List.of(0, 1, 2));
@@ -227,7 +234,7 @@ class EtcdDifferentialIT {
         return expected instanceof Message;
     }
 
-    private static <Q, R extends Message> Object call(
+    private <Q, R extends Message> Object call(
             ClusterObserver server, MethodDescriptor<Q, R> method, Q request) {
         try {
             return normalize(
@@ -245,7 +252,7 @@ class EtcdDifferentialIT {
     }
 
     /** Removes the identity of the server, the elapsed time, and the order of Go's maps. */
-    private static Message normalize(ClusterObserver server, Message response) {
+    private Message normalize(ClusterObserver server, Message response) {
         Message.Builder normalized =
                 switch (response) {
                     case LeaseTimeToLiveResponse lease ->
@@ -257,6 +264,14 @@ class EtcdDifferentialIT {
                                                     .sorted(
                                                             ByteString
                                                                     .unsignedLexicographicalComparator())
+                                                    .toList());
+                    case LeaseLeasesResponse list when ignoresLeaseOrder ->
+                            LeaseLeasesResponse.newBuilder()
+                                    .addAllLeases(
+                                            list.getLeasesList().stream()
+                                                    .sorted(
+                                                            Comparator.comparingLong(
+                                                                    LeaseStatus::getID))
                                                     .toList());
                     case MemberListResponse list ->
                             MemberListResponse.newBuilder()
