@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
 import com.google.common.collect.ImmutableList;
+import com.google.common.collect.Iterables;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
@@ -12,16 +13,30 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * The Netty event loops of an {@link RpcServer}. Each connection is assigned to one loop, which
- * receives its requests and sends its responses. Thread-safe.
+ * receives its requests and sends its responses. Connections that carry only traffic between
+ * servers have their own loops, so that clients cannot delay a heartbeat. Thread-safe.
  */
 public final class EventLoops implements AutoCloseable {
     private static final int LOOPS = 2 * Runtime.getRuntime().availableProcessors();
 
     private static final long CLOSE_SECONDS = 5;
 
-    private final EventLoopGroup group =
-            new MultiThreadIoEventLoopGroup(
-                    LOOPS, new DefaultThreadFactory("rpc", true), NioIoHandler.newFactory());
+    private static final int PEER_LOOPS =
+            Math.max(1, Runtime.getRuntime().availableProcessors() / 2);
+
+    private final EventLoopGroup group = newGroup(LOOPS, "rpc");
+    private final EventLoopGroup peerGroup = newGroup(PEER_LOOPS, "rpc-peer");
+    private final List<EventExecutor> loops =
+            ImmutableList.copyOf(Iterables.concat(group, peerGroup));
+
+    private static EventLoopGroup newGroup(int threads, String name) {
+        return new MultiThreadIoEventLoopGroup(
+                threads, new DefaultThreadFactory(name, true), NioIoHandler.newFactory());
+    }
+
+    EventLoopGroup peerGroup() {
+        return peerGroup;
+    }
 
     EventLoopGroup group() {
         return group;
@@ -34,7 +49,7 @@ public final class EventLoops implements AutoCloseable {
      * @throws IllegalStateException if the calling thread is not one of these event loops
      */
     public Executor current() {
-        for (EventExecutor loop : group) {
+        for (EventExecutor loop : loops) {
             if (loop.inEventLoop()) {
                 return loop;
             }
@@ -44,7 +59,7 @@ public final class EventLoops implements AutoCloseable {
 
     /** Returns all event loops. */
     public List<Executor> all() {
-        return ImmutableList.<Executor>copyOf(group);
+        return ImmutableList.<Executor>copyOf(loops);
     }
 
     /**
@@ -53,7 +68,9 @@ public final class EventLoops implements AutoCloseable {
      */
     @Override
     public void close() {
-        group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
-                .awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+        for (EventLoopGroup each : List.of(group, peerGroup)) {
+            each.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
+                    .awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+        }
     }
 }

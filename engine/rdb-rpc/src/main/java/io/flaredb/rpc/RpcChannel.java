@@ -3,6 +3,7 @@ package io.flaredb.rpc;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
+import io.flaredb.net.connect.PeerMarker;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
@@ -42,6 +43,14 @@ public final class RpcChannel {
      * executor and the event loops.
      */
     public static NettyChannelBuilder to(HostAndPort address, ChannelCredentials credentials) {
+        NettyChannelBuilder builder = forClientRequests(address, credentials);
+        PeerMarker.addTo(builder);
+        return builder;
+    }
+
+    /** Like {@link #to}, but the receiver serves the connection on its event loops for clients. */
+    public static NettyChannelBuilder forClientRequests(
+            HostAndPort address, ChannelCredentials credentials) {
         HostResolver resolver =
                 new HostResolver(
                         address.host(),

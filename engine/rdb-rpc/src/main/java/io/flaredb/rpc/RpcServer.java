@@ -23,7 +23,9 @@ import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
+import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.protobuf.services.ProtoReflectionServiceV1;
 import io.grpc.util.MutableHandlerRegistry;
 import java.io.IOException;
@@ -255,7 +257,7 @@ public final class RpcServer implements AutoCloseable {
 
         builder.channelFactory(
                         connections.listenChannels(
-                                channel -> onAccepted(channel, tls, environment), true))
+                                channel -> onAccepted(channel, tls, environment, loops), true))
                 .addTransportFilter(connections.lookup());
         InboundMemoryLimiter memory =
                 new InboundMemoryLimiter(
@@ -467,11 +469,27 @@ public final class RpcServer implements AutoCloseable {
     }
 
     private static void onAccepted(
-            Channel channel, @Nullable TlsConnectionGuard tls, ServerEnvironment environment) {
+            Channel channel,
+            @Nullable TlsConnectionGuard tls,
+            ServerEnvironment environment,
+            EventLoops loops) {
+        var mover = new PeerConnectionMover(loops.peerGroup());
         if (tls != null) {
-            tls.add(channel, () -> WrongPortResponder.addAfterHandshake(channel));
+            tls.add(
+                    channel,
+                    () -> {
+                        ChannelHandlerContext handler =
+                                channel.pipeline().context(SslHandler.class);
+                        if (PeerCertificate.isOfNode(
+                                ((SslHandler) handler.handler()).engine().getSession(),
+                                environment.accessControl())) {
+                            channel.pipeline().addAfter(handler.name(), null, mover);
+                        }
+                        WrongPortResponder.addAfterHandshake(channel);
+                    });
         } else if (environment.serverCredentials() instanceof InsecureServerCredentials) {
             WrongPortResponder.addTo(channel);
+            channel.pipeline().addLast(mover);
         }
     }
 }

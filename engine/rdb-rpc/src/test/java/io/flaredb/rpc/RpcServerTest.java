@@ -133,6 +133,25 @@ class RpcServerTest {
     }
 
     @Test
+    void servesOtherServersWhileTheLoopsForClientsAreBlocked() {
+        ManagedChannel peer =
+                RpcChannel.to(server.address(), InsecureChannelCredentials.create()).build();
+        var health = HealthGrpc.newBlockingStub(peer).withDeadlineAfter(GRACE);
+        var request = HealthCheckRequest.getDefaultInstance();
+        CompletableFuture<Boolean> unblocked = new CompletableFuture<>();
+        try {
+            var _ = health.check(request);
+            server.loops().group().forEach(loop -> loop.execute(unblocked::join));
+            for (int i = 0; i < 3; i++) {
+                assertThat(health.check(request).getStatus()).isEqualTo(ServingStatus.SERVING);
+            }
+        } finally {
+            unblocked.complete(true);
+            peer.shutdownNow();
+        }
+    }
+
+    @Test
     void reportsBoundPort() {
         assertThat(server.address().port()).isPositive();
     }

@@ -21,6 +21,7 @@ import io.grpc.Status;
 import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthCheckResponse;
 import io.grpc.health.v1.HealthGrpc;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -70,6 +71,29 @@ class TlsServerTest {
                 server,
                 certificates.expiredClient("root").channelCredentials(),
                 TlsFailure.CLIENT_EXPIRED);
+    }
+
+    @Test
+    void onlyANodeCertificateGivesAccessToTheLoopsForServers() {
+        RpcServer server = start(certificates.node().serverCredentials());
+        assertServedWhileBlocked(
+                connect(server, certificates.client("root")), server.loops().peerGroup());
+        assertServedWhileBlocked(connect(server, certificates.node()), server.loops().group());
+    }
+
+    private static void assertServedWhileBlocked(ManagedChannel channel, EventLoopGroup loops) {
+        var health = HealthGrpc.newBlockingStub(channel).withDeadlineAfter(DEADLINE);
+        var request = HealthCheckRequest.getDefaultInstance();
+        var response = health.check(request);
+        CompletableFuture<Boolean> unblocked = new CompletableFuture<>();
+        loops.forEach(loop -> loop.execute(unblocked::join));
+        try {
+            for (int i = 0; i < 3; i++) {
+                assertThat(health.check(request)).isEqualTo(response);
+            }
+        } finally {
+            unblocked.complete(true);
+        }
     }
 
     @Test

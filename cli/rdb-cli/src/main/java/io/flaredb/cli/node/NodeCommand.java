@@ -1,5 +1,6 @@
 package io.flaredb.cli.node;
 
+import com.google.common.collect.Comparators;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.daemon.AddressOptions;
@@ -105,13 +106,19 @@ public final class NodeCommand extends DaemonCommand {
                         .withAllowDataLoss(dataLoss.isAllowed())
                         .withAllowReplacement(replace)
                         .withInitialRegions(FALLBACK_REGIONS);
+        PdOptions pdOptions = PdOptions.defaults().withEnvironment(environment);
+        pdOptions =
+                pdOptions.withElectionTimeout(
+                        Comparators.max(
+                                pdOptions.electionTimeout(),
+                                replication.applyTo(storeOptions).electionTimeout().dividedBy(2)));
         NodeServer node =
                 NodeServer.start(
                         new NodeDirectory(dataDir),
                         address,
                         joinList,
                         labels.applyTo(replication.applyTo(storeOptions)),
-                        scheduling.applyTo(PdOptions.defaults().withEnvironment(environment)),
+                        scheduling.applyTo(pdOptions),
                         daemon::fail);
         EtcdOptions.Started etcdServers = etcd.start(node.store(), node::close);
         return started(

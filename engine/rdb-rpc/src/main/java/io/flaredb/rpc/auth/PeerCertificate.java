@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.function.Function;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSession;
+import org.jspecify.annotations.Nullable;
 
 /** The identity and expiry of a connection's verified client certificate. Thread-safe. */
 public final class PeerCertificate {
@@ -52,22 +53,33 @@ public final class PeerCertificate {
         return new ServerTransportFilter() {
             @Override
             public Attributes transportReady(Attributes transport) {
-                SSLSession session = transport.get(Grpc.TRANSPORT_ATTR_SSL_SESSION);
-                try {
-                    return session != null
-                                    && session.getPeerCertificates()[0]
-                                            instanceof X509Certificate leaf
-                            ? transport.toBuilder()
-                                    .set(
-                                            ATTRIBUTE,
-                                            new PeerCertificate(leaf, access, identify.apply(leaf)))
-                                    .build()
-                            : transport;
-                } catch (SSLPeerUnverifiedException e) {
-                    return transport; // the client has presented no certificate
-                }
+                X509Certificate leaf = leafOf(transport.get(Grpc.TRANSPORT_ATTR_SSL_SESSION));
+                return leaf == null
+                        ? transport
+                        : transport.toBuilder()
+                                .set(
+                                        ATTRIBUTE,
+                                        new PeerCertificate(leaf, access, identify.apply(leaf)))
+                                .build();
             }
         };
+    }
+
+    /** Returns whether the client of a session has presented a node certificate. */
+    public static boolean isOfNode(SSLSession session, AccessControl access) {
+        X509Certificate leaf = leafOf(session);
+        return leaf != null && access.isNode(leaf);
+    }
+
+    private static @Nullable X509Certificate leafOf(@Nullable SSLSession session) {
+        try {
+            return session != null
+                            && session.getPeerCertificates()[0] instanceof X509Certificate leaf
+                    ? leaf
+                    : null;
+        } catch (SSLPeerUnverifiedException e) {
+            return null; // the client has presented no certificate
+        }
     }
 
     CallerIdentity identity() {

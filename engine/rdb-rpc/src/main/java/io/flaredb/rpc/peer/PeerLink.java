@@ -82,6 +82,11 @@ final class PeerLink implements AutoCloseable {
         oneWayPings.set(0);
     }
 
+    /** Discards the evidence for {@link #isOneWay}, unless it is complete. */
+    void excuseMissingPings() {
+        oneWayPings.updateAndGet(count -> count < MAX_ONE_WAY_PINGS ? 0 : count);
+    }
+
     /** Returns whether the peer responds, but its own pings do not arrive. */
     boolean isOneWay() {
         return oneWayPings.get() >= MAX_ONE_WAY_PINGS;

@@ -105,6 +105,14 @@ class PeerMonitorTest {
     }
 
     @Test
+    void serverWithBusyEventLoopsIsNotUnreachable() {
+        agree();
+        a.monitor.observe(List.of(_ -> {}));
+        runRounds(20, List.of(a));
+        assertThat(a.diagnosis().unreachable()).isFalse();
+    }
+
+    @Test
     void onePeerOfTwoThatCannotConnectIsNoMajority() {
         agree();
 

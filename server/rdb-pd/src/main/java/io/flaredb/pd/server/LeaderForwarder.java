@@ -125,7 +125,9 @@ final class LeaderForwarder {
                 channel.shutdown();
             }
             channel =
-                    RpcChannel.to(HostAndPort.parse(leader), credentials).directExecutor().build();
+                    RpcChannel.forClientRequests(HostAndPort.parse(leader), credentials)
+                            .directExecutor()
+                            .build();
             channelAddress = leader;
         }
         return channel;

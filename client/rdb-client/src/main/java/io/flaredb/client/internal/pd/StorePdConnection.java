@@ -22,7 +22,7 @@ public final class StorePdConnection extends PdConnection implements PdChannel {
         ClientIdentity identity = new ClientIdentity(credentials, null, userAgent);
         Timer timer = new Timer("pd-client-timer");
         identity.poll(timer);
-        return new StorePdConnection(endpoints, ChannelPool.singleThreaded(identity), timer);
+        return new StorePdConnection(endpoints, ChannelPool.forHeartbeats(identity), timer);
     }
 
     @Override

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.transport;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
+import io.flaredb.net.connect.PeerMarker;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
@@ -89,6 +90,7 @@ public final class ChannelPool implements AutoCloseable {
     private final ClientIdentity identity;
     private final Duration idleTimeout;
     private volatile @Nullable RelaySelector routes; // null if all connections are direct
+    private volatile boolean isForHeartbeats;
     private volatile boolean closed;
 
     private record Connection(
@@ -155,9 +157,14 @@ public final class ChannelPool implements AutoCloseable {
         this.ownsLoops = false;
     }
 
-    /** Creates a pool with one event loop of its own. */
-    public static ChannelPool singleThreaded(ClientIdentity identity) {
-        return new ChannelPool(identity, IDLE_TIMEOUT, 1);
+    /**
+     * Creates a pool for a store's calls to the PD. On both sides, it shares no event loop with
+     * clients.
+     */
+    public static ChannelPool forHeartbeats(ClientIdentity identity) {
+        ChannelPool pool = new ChannelPool(identity, IDLE_TIMEOUT, 1);
+        pool.isForHeartbeats = true;
+        return pool;
     }
 
     /** Returns the channel to a server. It connects on first use. */
@@ -269,6 +276,9 @@ public final class ChannelPool implements AutoCloseable {
                         : NettyChannelBuilder.forAddress(
                                 address.unresolved(), identity.credentials());
         builder.intercept(new IdleRaceInterceptor());
+        if (isForHeartbeats) {
+            PeerMarker.addTo(builder);
+        }
         if (relay == null) {
             resolver.install(builder);
         }
