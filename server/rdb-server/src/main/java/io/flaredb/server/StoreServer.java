@@ -159,6 +159,7 @@ public final class StoreServer implements AutoCloseable {
         peers.start(server, address.advertised());
         tunnels = TunnelService.serve(server, address);
         tunnels.addView(() -> node.assignedIdentity().clusterId(), this::isAdvertised);
+        tunnels.reportLeadership(node.router()::leads);
         server.add(
                 new PolicyReceiver(
                         () -> node.assignedIdentity().clusterId(), node.policy()::install));

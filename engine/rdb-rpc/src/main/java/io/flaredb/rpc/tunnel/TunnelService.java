@@ -12,6 +12,7 @@ import io.grpc.stub.StreamObserver;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 
@@ -20,6 +21,8 @@ import java.util.function.Predicate;
  * cluster, and carries none of this server's credentials. Thread-safe.
  */
 public final class TunnelService {
+    private static final int MAX_CHECKED_REGIONS = 1_024;
+
     private static final int MAX_DATA_BYTES = 64 * 1024;
 
     private static final int MAX_REQUEST_BYTES = MAX_DATA_BYTES + 4; // with the tag and length
@@ -28,6 +31,7 @@ public final class TunnelService {
 
     private final ServerAddress self;
     private final List<ClusterView> views = new CopyOnWriteArrayList<>();
+    private volatile LongPredicate leadsRegion = _ -> false;
 
     private TunnelService(ServerAddress self) {
         this.self = self;
@@ -63,6 +67,11 @@ public final class TunnelService {
         views.add(new ClusterView(clusterId, isAdvertised));
     }
 
+    /** Sets the test for whether this server leads a region. It must not block. */
+    public void reportLeadership(LongPredicate leadsRegion) {
+        this.leadsRegion = leadsRegion;
+    }
+
     private void checkRoute(CheckRouteRequest request, StreamObserver<CheckRouteResponse> out) {
         long clusterId =
                 views.stream()
@@ -74,6 +83,11 @@ public final class TunnelService {
         out.onNext(
                 CheckRouteResponse.newBuilder()
                         .setClusterId(clusterId)
+                        .addAllLedRegionIds(
+                                request.getRegionIdsList().stream()
+                                        .limit(MAX_CHECKED_REGIONS)
+                                        .filter(leadsRegion::test)
+                                        .toList())
                         .setMisrouted(!isSelf(address) && isAdvertised(address))
                         .build());
         out.onCompleted();

@@ -2,12 +2,14 @@ package io.flaredb.net.flow;
 
 import java.lang.System.Logger.Level;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,6 +68,32 @@ public final class Timer implements AutoCloseable {
         }
         oneShot.run();
         return () -> {};
+    }
+
+    /**
+     * Repeats a check until a future completes or the check reports a timeout.
+     *
+     * @param nanos the time until the first check
+     * @param check returns the time until the next check, or at most 0 for a timeout
+     * @param onTimeout also runs if the timer is closed first
+     */
+    public void poll(
+            CompletableFuture<?> until, long nanos, LongSupplier check, Runnable onTimeout) {
+        if (until.isDone()) {
+            return;
+        }
+        Runnable cancel =
+                after(
+                        nanos,
+                        () -> {
+                            long nextNanos = isClosed() ? 0 : check.getAsLong();
+                            if (nextNanos > 0) {
+                                poll(until, nextNanos, check, onTimeout);
+                            } else {
+                                onTimeout.run();
+                            }
+                        });
+        var unused = until.whenComplete((value, error) -> cancel.run());
     }
 
     /**

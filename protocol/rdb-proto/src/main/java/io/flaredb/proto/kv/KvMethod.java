@@ -475,7 +475,12 @@ public final class KvMethod<Q, R> {
         }
 
         public BatchCommand wrapRequest(long id, Q request) {
-            BatchCommand.Builder command = BatchCommand.newBuilder().setId(id);
+            return wrapRequest(id, request, 0);
+        }
+
+        public BatchCommand wrapRequest(long id, Q request, int timeoutMs) {
+            BatchCommand.Builder command =
+                    BatchCommand.newBuilder().setId(id).setTimeoutMs(timeoutMs);
             setRequest.accept(command, request);
             return command.build();
         }

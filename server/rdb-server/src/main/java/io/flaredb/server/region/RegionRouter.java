@@ -51,6 +51,12 @@ public final class RegionRouter {
         return registry == null ? null : registry.find(new RegionId(regionId));
     }
 
+    /** Returns whether this store leads a region, even if its state machine lags. Never blocks. */
+    public boolean leads(long regionId) {
+        RegionPeer peer = find(regionId);
+        return peer != null && peer.isElected();
+    }
+
     /** Returns the region that contains a key, or null if this store does not lead it. */
     public @Nullable RegionPeer findLed(Bytes key) {
         PeerRegistry registry = peers.get();

@@ -345,6 +345,11 @@ public final class KvHandler {
             }
 
             @Override
+            public boolean isLeader() {
+                return region.isElected();
+            }
+
+            @Override
             public CompletableFuture<R> start(@Nullable RequestId assignedId) {
                 var responder =
                         new LocalResponder<R>(request.method().kind(), new CompletableFuture<>());

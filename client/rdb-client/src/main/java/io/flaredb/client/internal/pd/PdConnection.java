@@ -162,9 +162,11 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
     private <Q, R> CompletableFuture<R> call(
             String address, MethodDescriptor<Q, R> method, Q request, long timeoutNanos) {
         long startNanos = System.nanoTime();
-        return UnaryCall.start(channel(address), method, request, timeoutNanos)
-                .result()
+        UnaryCall<R> call = UnaryCall.start(channel(address), method, request, timeoutNanos);
+        Runnable cancelProbe = timer.after(timeoutNanos / 2, () -> probe(address, timeoutNanos));
+        return call.result()
                 .handle((response, error) -> {
+                    cancelProbe.run();
                     if (error instanceof CallFailedException failed) {
                         RuntimeException classified = classify(address, failed);
                         if (classified instanceof RequestRejectedException) {
@@ -184,9 +186,20 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
                 name(address), channels.explain(HostAndPort.parseReachable(address), failed));
     }
 
+    /** Tests in the second half of an attempt whether the server is only slow. */
+    void probe(String address, long attemptTimeoutNanos) {
+        HostAndPort server = HostAndPort.parseReachable(address);
+        if (channels.isConnected(server)) {
+            channels.liveness(server).probe(attemptTimeoutNanos / 8);
+        }
+    }
+
     /** Prepares the connection for the next attempt after a call that started at this time. */
     void onCallFailed(String address, long startNanos) {
-        if (System.nanoTime() - startNanos > UNRESPONSIVE_NANOS) {
+        long waitedNanos = System.nanoTime() - startNanos;
+        if (waitedNanos > UNRESPONSIVE_NANOS
+                && !channels.liveness(HostAndPort.parseReachable(address))
+                        .hasSucceededSince(startNanos + waitedNanos / 3)) {
             channels.reconnectAfterTimeout(HostAndPort.parseReachable(address));
         } else {
             channels.retryConnecting(HostAndPort.parseReachable(address));

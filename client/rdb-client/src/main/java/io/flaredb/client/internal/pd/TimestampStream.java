@@ -36,8 +36,8 @@ import org.jspecify.annotations.Nullable;
  * The next request cannot be sent earlier, because the same thread distributes and sends.
  *
  * <p>If a request is lost, its timestamps are skipped and it is retried. If it exceeds the
- * per-attempt timeout, it is retried on a new stream and connection, because the old connection may
- * be half-open. Late responses on the old stream are ignored to keep timestamps monotonic.
+ * per-attempt timeout, it is retried on a new stream. A silent connection is also replaced, because
+ * it may be half-open. Late responses on the old stream are ignored to keep timestamps monotonic.
  *
  * <p>Every new stream goes to the current leader of the placement driver.
  *
@@ -412,10 +412,27 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             return;
         }
         try {
+            probeIfLate();
             abandonIfUnresponsive();
         } finally {
             failExpired();
         }
+    }
+
+    private void probeIfLate() {
+        String address;
+        long timeoutNanos;
+        synchronized (this) {
+            if (stream == null || inFlight.isEmpty()) {
+                return;
+            }
+            address = stream.address();
+            timeoutNanos = attemptTimeoutNanos(inFlight.get(0));
+            if (System.nanoTime() - sentNanos < timeoutNanos / 2) {
+                return;
+            }
+        }
+        connection.probe(address, timeoutNanos);
     }
 
     private void abandonIfUnresponsive() {

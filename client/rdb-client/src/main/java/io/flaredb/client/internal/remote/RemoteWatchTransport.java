@@ -145,20 +145,11 @@ final class RemoteWatchTransport implements WatchTransport {
                         request.toBuilder().setInfrequentProgress(!isFrequent).build());
         CompletableFuture<WatchRegionResponse> first = call.next();
         Runnable cancel = () -> call.cancel(Status.DEADLINE_EXCEEDED);
-        Runnable cancelTimeout =
-                timer.after(
-                        timeoutNanos,
-                        () -> {
-                            // Another attempt at a store that is only slow would add to its load.
-                            if (!channels.hasReceivedWithin(route.address(), timeoutNanos / 2)) {
-                                cancel.run();
-                            }
-                        });
-        Runnable cancelLastTimeout =
-                timer.after(Math.min(remainingNanos, MAX_SILENCE_NANOS), cancel);
+        channels.liveness(route.address())
+                .monitor(first, route.regionId(), timeoutNanos, timer, cancel);
+        Runnable cancelTimeout = timer.after(remainingNanos, cancel);
         return first.handle((response, error) -> {
             cancelTimeout.run();
-            cancelLastTimeout.run();
             if (error instanceof CallFailedException failed) {
                 throw stores.callFailed(
                         route,
@@ -245,7 +236,7 @@ final class RemoteWatchTransport implements WatchTransport {
             long maxNanos = isFrequent ? MAX_SILENCE_NANOS : MAX_INFREQUENT_SILENCE_NANOS;
             long silentNanos = call.waitingNanos();
             if (silentNanos >= maxNanos) { // unless a large response is in transit
-                silentNanos = channels.nanosSinceProgress(route.address(), false);
+                silentNanos = channels.nanosSinceBulkRead(route.address());
             }
             if (silentNanos < maxNanos) {
                 cancelCheck = timer.after(maxNanos - silentNanos, this::checkLiveness);

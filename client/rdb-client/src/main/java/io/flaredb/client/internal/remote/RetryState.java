@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -22,12 +23,14 @@ import org.jspecify.annotations.Nullable;
  * has its own state.
  */
 final class RetryState {
+    private static final long DEADLINE_PRECISION_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
     private final Deadline deadline;
     private final Function<SessionExpiredException, RuntimeException> sessionExpiryHandler;
     private @Nullable Map<Long, String> failures; // by store ID; allocated on the first failure
     private @Nullable Set<Long> failedHandshakes; // store IDs; allocated on the first such failure
     private int timedOutAttempts;
+    private long remainingNanosAtAttempt;
     private volatile @Nullable PinSearch pinSearch;
 
     @GuardedBy("this") // a superseded attempt can complete concurrently
@@ -98,6 +101,26 @@ final class RetryState {
     /** Returns whether the timeout is too short to try a second store. */
     boolean allowsOnlyOneAttempt() {
         return deadline.timeoutNanos() <= AttemptTimeouts.MIN_NANOS;
+    }
+
+    /**
+     * Returns false if the deadline explains a timeout, which then says nothing about the store.
+     */
+    boolean hasTimeLeft() {
+        return deadline.remainingNanos() > DEADLINE_PRECISION_NANOS;
+    }
+
+    void recordAttemptStart(long remainingNanos) {
+        remainingNanosAtAttempt = remainingNanos;
+    }
+
+    /**
+     * Returns the backoff after a busy store has rejected an attempt. It is at least half of the
+     * time that the attempt was queued, so an operation does not queue again shortly before its
+     * deadline.
+     */
+    long busyBackoffNanos(long requestedNanos) {
+        return Math.max(requestedNanos, (remainingNanosAtAttempt - deadline.remainingNanos()) / 2);
     }
 
     /** Records that the last attempt exceeded its per-attempt timeout. */

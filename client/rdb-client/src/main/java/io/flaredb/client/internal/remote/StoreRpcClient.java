@@ -15,6 +15,7 @@ import io.flaredb.client.internal.spi.StoreNotWritableException;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
+import io.flaredb.client.internal.transport.LivenessProbe;
 import io.flaredb.client.internal.transport.UnaryCall;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.net.flow.CongestionWindow;
@@ -40,10 +41,10 @@ import org.jspecify.annotations.Nullable;
  * Sends single attempts to stores, handles region errors, and updates routes and store health.
  * Thread-safe.
  *
- * <p>Reads and writes are hedged. If a store does not respond within the per-attempt timeout,
- * another attempt starts, and the first response wins. The request ID makes this safe for writes. A
- * membership change or leadership transfer that may have been sent is never hedged and waits until
- * its deadline.
+ * <p>Reads and writes are hedged. If the {@link LivenessProbe} finds that a store is not merely
+ * slow, another attempt starts, and the first response wins. The request ID makes this safe for
+ * writes. A membership change or leadership transfer that may have been sent is never hedged and
+ * waits until its deadline.
  */
 final class StoreRpcClient {
     /**
@@ -92,6 +93,7 @@ final class StoreRpcClient {
                         : channels.window(route.address(), bytes).inFlightBytes();
         long attemptTimeoutNanos =
                 Math.min(remainingNanos, state.attemptTimeoutNanos(bytes + inFlightBytes));
+        state.recordAttemptStart(remainingNanos);
         Attempt<Q, R> attempt =
                 new Attempt<>(route, method, request, state, remainingNanos, attemptTimeoutNanos);
         return Futures.started(attempt::start)
@@ -190,6 +192,7 @@ final class StoreRpcClient {
                             .send(
                                     batching,
                                     request,
+                                    probedRegion(),
                                     hedgeNanos,
                                     timeoutNanos,
                                     this::startHedgedAttempt)
@@ -208,7 +211,13 @@ final class StoreRpcClient {
                     state.whenComplete(() -> cancelSuperseded(call));
                 }
                 if (canHedge) {
-                    scheduleTimeout(call, attemptTimeoutNanos);
+                    channels.liveness(route.address())
+                            .monitor(
+                                    call.result(),
+                                    probedRegion(),
+                                    attemptTimeoutNanos,
+                                    timer,
+                                    () -> onAttemptTimeout(call));
                 }
                 if (method.effect() == StoreMethod.Effect.NONE
                         && state.deadline().isCancellable()) {
@@ -252,24 +261,14 @@ final class StoreRpcClient {
             call.result().whenComplete((response, error) -> stop.run());
         }
 
-        private void scheduleTimeout(UnaryCall<R> call, long nanos) {
-            Runnable cancelTimeout = timer.after(nanos, () -> onAttemptTimeout(call));
-            call.result().whenComplete((response, error) -> cancelTimeout.run());
+        private long probedRegion() {
+            return route.isStaleRead() ? LivenessProbe.ANY_REPLICA : route.regionId();
         }
 
         private void onAttemptTimeout(UnaryCall<R> call) {
             boolean stillInFlight =
                     call.cancelUnlessSent(); // an unsent request can go to another store
-            if (!stillInFlight || method.effect() == StoreMethod.Effect.CHANGE) {
-                return;
-            }
-            boolean isLarge =
-                    ((MessageLite) request).getSerializedSize() >= CongestionWindow.LARGE_BYTES;
-            long postponedNanos =
-                    attemptTimeoutNanos - channels.nanosSinceProgress(route.address(), isLarge);
-            if (postponedNanos > 0 && !timer.isClosed()) {
-                scheduleTimeout(call, postponedNanos);
-            } else {
+            if (stillInFlight && method.effect() != StoreMethod.Effect.CHANGE) {
                 startHedgedAttempt();
             }
         }
@@ -380,9 +379,11 @@ final class StoreRpcClient {
         if (failed.isHandshakeFailure()) {
             return onHandshakeFailure(route, failed, state);
         }
-        if (failed.status() == UnaryCall.PUSHBACK) { // backpressure from a healthy store
+        if (failed.isPushback()) {
             return new RetryableException(
-                    state.recordFailure(route, failed.describe()), PUSHBACK_BACKOFF_NANOS, failed);
+                    state.recordFailure(route, failed.describe()),
+                    state.busyBackoffNanos(PUSHBACK_BACKOFF_NANOS),
+                    failed);
         }
         RuntimeException classified =
                 switch (method.effect()) {
@@ -397,7 +398,10 @@ final class StoreRpcClient {
         boolean neverConnected =
                 failed.status().getCode() == Status.Code.CANCELLED && !failed.maybeSent();
         if (neverConnected
-                || (timedOut && canHedge && method.effect() != StoreMethod.Effect.CHANGE)) {
+                || (timedOut
+                        && canHedge
+                        && state.hasTimeLeft()
+                        && method.effect() != StoreMethod.Effect.CHANGE)) {
             boolean isResponsive = timedOut && isResponsive(route, waitedNanos);
             state.recordAttemptTimeout();
             if (!isResponsive) {
@@ -500,7 +504,9 @@ final class StoreRpcClient {
                                     error.getServerIsBusy().getReason().isEmpty()
                                             ? "is busy"
                                             : "is busy: " + error.getServerIsBusy().getReason()),
-                            TimeUnit.MILLISECONDS.toNanos(error.getServerIsBusy().getBackoffMs()),
+                            state.busyBackoffNanos(
+                                    TimeUnit.MILLISECONDS.toNanos(
+                                            error.getServerIsBusy().getBackoffMs())),
                             null);
             // Not retried: a full disk is unlikely to recover within the timeout, and the caller
             // can react.

@@ -79,7 +79,7 @@ public interface ClusterClient extends AutoCloseable {
 
     /**
      * Like {@link #send}, but makes the first attempt within the process. Only a request that is
-     * rejected, is slow or has an unknown outcome is sent over the network.
+     * rejected, outlasts the leadership or has an unknown outcome is sent over the network.
      */
     <Q, R> CompletableFuture<R> sendLocalFirst(
             LocalAttempt<R> attempt,
@@ -128,6 +128,9 @@ public interface ClusterClient extends AutoCloseable {
     /** A validated and authorized request whose keys are all in one region that the store leads. */
     interface LocalAttempt<R> {
         long regionId();
+
+        /** Returns whether the store still leads the region. Never blocks. */
+        boolean isLeader();
 
         /**
          * Starts the request. Never blocks.

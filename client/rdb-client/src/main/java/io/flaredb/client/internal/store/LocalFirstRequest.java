@@ -61,11 +61,13 @@ final class LocalFirstRequest<Q, R> {
     CompletableFuture<R> start(ClusterClient.LocalAttempt<R> attempt) {
         CompletableFuture<R> local =
                 Futures.started(() -> attempt.start(ticket == null ? null : ticket.id()));
-        // A leader that is cut off from its followers may never respond.
-        Runnable cancelTimeout =
-                local.isDone() ? () -> {} : timer.after(attemptTimeoutNanos(), this::fallBack);
+        // A stalled store may never respond, but it loses the leadership.
+        timer.poll(
+                local,
+                attemptTimeoutNanos(),
+                () -> attempt.isLeader() ? attemptTimeoutNanos() : 0,
+                this::fallBack);
         local.whenComplete((response, error) -> {
-            cancelTimeout.run();
             if (error == null) {
                 onLocalResponse(response);
             } else {

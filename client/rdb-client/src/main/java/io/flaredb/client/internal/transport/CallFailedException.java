@@ -119,7 +119,12 @@ public final class CallFailedException extends RuntimeException {
     }
 
     private boolean isBackpressure() {
-        return status == RequestBatcher.QUEUE_TIMEOUT || status == UnaryCall.PUSHBACK;
+        return status == RequestBatcher.QUEUE_TIMEOUT || isPushback();
+    }
+
+    /** Returns whether a healthy store had no capacity for the request, which had no effect. */
+    public boolean isPushback() {
+        return status == RequestBatcher.BACKLOG || status == UnaryCall.PUSHBACK;
     }
 
     private String connectFailure() {

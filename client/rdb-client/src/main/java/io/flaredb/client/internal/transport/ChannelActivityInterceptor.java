@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.transport;
 
 import io.flaredb.net.connect.TlsFailure;
+import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
@@ -59,21 +60,24 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
         };
     }
 
-    /**
-     * Returns the time since the last evidence that a request is delayed by a transfer rather than
-     * by an unavailable server. A hedged attempt would then only compete for the bandwidth.
-     *
-     * @param isLargeRequest if true, any data from the server is evidence, because a server sends
-     *     only flow control frames while it receives a request. Otherwise, only part of a large
-     *     response is.
-     */
-    long nanosSinceProgress(boolean isLargeRequest) {
-        return System.nanoTime() - (isLargeRequest ? lastReadNanos : lastBulkReadNanos);
+    /** Returns the time since any data arrived. */
+    long nanosSinceRead() {
+        return System.nanoTime() - lastReadNanos;
+    }
+
+    /** Returns the time since part of a large response arrived, which can delay other responses. */
+    long nanosSinceBulkRead() {
+        return System.nanoTime() - lastBulkReadNanos;
+    }
+
+    /** Returns the time since a message other than the response to a probe arrived. */
+    long nanosSinceResponse() {
+        return System.nanoTime() - lastReceivedNanos;
     }
 
     /** Returns whether a message was received, or the channel was created, within this period. */
     boolean hasReceivedWithin(long withinNanos) {
-        return System.nanoTime() - lastReceivedNanos < withinNanos;
+        return nanosSinceResponse() < withinNanos;
     }
 
     /** Returns whether a message was sent, or the channel was created, within this period. */
@@ -101,7 +105,10 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
             return new SimpleForwardingClientCall<>(next.newCall(method, options)) {
                 @Override
                 public void start(Listener<R> listener, Metadata headers) {
-                    super.start(new ActivityListener<>(listener), headers);
+                    super.start(
+                            new ActivityListener<>(
+                                    listener, method.equals(TunnelGrpc.getCheckRouteMethod())),
+                            headers);
                 }
 
                 @Override
@@ -116,10 +123,12 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
     }
 
     private final class ActivityListener<R> extends SimpleForwardingClientCallListener<R> {
+        private final boolean isProbe;
         private boolean headersReceived;
 
-        ActivityListener(ClientCall.Listener<R> delegate) {
+        ActivityListener(ClientCall.Listener<R> delegate, boolean isProbe) {
             super(delegate);
+            this.isProbe = isProbe;
         }
 
         @Override
@@ -140,7 +149,9 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
 
         @Override
         public void onMessage(R message) {
-            lastReceivedNanos = System.nanoTime();
+            if (!isProbe) {
+                lastReceivedNanos = System.nanoTime();
+            }
             bytesSinceMessage = 0;
             super.onMessage(message);
         }

@@ -97,6 +97,7 @@ public final class ChannelPool implements AutoCloseable {
             @Nullable HostAndPort relay,
             ManagedChannel channel,
             RequestBatcher batcher,
+            LivenessProbe liveness,
             CongestionWindow mediumRequests,
             CongestionWindow largeRequests,
             ChannelActivityInterceptor activity,
@@ -294,14 +295,12 @@ public final class ChannelPool implements AutoCloseable {
                     return socket;
                 });
         ManagedChannel channel = configure(builder).intercept(authentication, activity).build();
+        LivenessProbe liveness = new LivenessProbe(channel, activity);
         return new Connection(
                 relay,
                 channel,
-                new RequestBatcher(
-                        loop,
-                        channel,
-                        () -> activity.nanosSinceProgress(false),
-                        authentication::checkDenial),
+                new RequestBatcher(loop, channel, liveness, authentication::checkDenial),
+                liveness,
                 new CongestionWindow(MEDIUM_TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime),
                 new CongestionWindow(LARGE_TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime),
                 activity,
@@ -376,7 +375,7 @@ public final class ChannelPool implements AutoCloseable {
         Connection connection = connections.get(address);
         return connection != null
                 && connection.isConnected()
-                && connection.activity().nanosSinceProgress(true) < System.nanoTime() - nanoTime;
+                && connection.activity().nanosSinceRead() < System.nanoTime() - nanoTime;
     }
 
     boolean isInUse(HostAndPort address) {
@@ -399,8 +398,7 @@ public final class ChannelPool implements AutoCloseable {
             return;
         }
         if (relay == null
-                || (old.isConnected()
-                        && old.activity().nanosSinceProgress(true) < RECENT_DATA.toNanos())) {
+                || (old.isConnected() && old.activity().nanosSinceRead() < RECENT_DATA.toNanos())) {
             retireAfterDraining(old, old.activity()::cancelStreams);
         } else {
             old.channel().shutdownNow();
@@ -470,13 +468,14 @@ public final class ChannelPool implements AutoCloseable {
         return connection(address).activity().hasReceivedWithin(withinNanos);
     }
 
-    /**
-     * Returns the time since a transfer that can delay a request to a server last made progress.
-     *
-     * @param isLargeRequest whether the request itself may still be in transit
-     */
-    public long nanosSinceProgress(HostAndPort address, boolean isLargeRequest) {
-        return connection(address).activity().nanosSinceProgress(isLargeRequest);
+    /** Returns the time since part of a large response arrived from a server. */
+    public long nanosSinceBulkRead(HostAndPort address) {
+        return connection(address).activity().nanosSinceBulkRead();
+    }
+
+    /** Returns the probe of the present connection to a server. */
+    public LivenessProbe liveness(HostAndPort address) {
+        return connection(address).liveness();
     }
 
     /**
@@ -500,6 +499,7 @@ public final class ChannelPool implements AutoCloseable {
         Connection connection = connection(address);
         if (connection.isConnected()) {
             connection.channel().enterIdle();
+            connection.liveness().onReconnect();
         } else {
             connection.resetBackoff();
         }

@@ -1,80 +1,90 @@
 package io.flaredb.client.internal.transport;
 
+import com.google.common.primitives.Ints;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.BatchResponse.ResponseCase;
 import io.flaredb.proto.kv.KvMethod;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 
 /** A request on the batch stream that is queued or awaiting its response. */
-final class PendingRequest<R> {
-    private final KvMethod.Batching<?, R> batching;
-    private final BatchCommand command;
+final class PendingRequest<Q, R> {
+    /** A queued request is not sent with less time left than this or half of its timeout. */
+    private static final long RESERVE_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    private final long id;
+    private final KvMethod.Batching<Q, R> batching;
+    private final Q request;
+    private final long regionId;
     private final Runnable onAttemptTimeout;
     private final long attemptTimeoutNanos;
-    private final long deadlineNanos; // based on System.nanoTime
-    private long nextTimeoutNanos; // the per-attempt timeout, then the deadline; event loop only
+    private final long startNanos = System.nanoTime();
+    private final long deadlineNanos;
     private final CompletableFuture<R> result = new CompletableFuture<>();
 
-    private PendingRequest(
-            KvMethod.Batching<?, R> batching,
-            BatchCommand wire,
-            Runnable onAttemptTimeout,
-            long attemptTimeoutNanos,
-            long timeoutNanos) {
-        long now = System.nanoTime();
-        this.batching = batching;
-        this.command = wire;
-        this.onAttemptTimeout = onAttemptTimeout;
-        this.attemptTimeoutNanos = attemptTimeoutNanos;
-        this.nextTimeoutNanos = now + attemptTimeoutNanos;
-        this.deadlineNanos = now + timeoutNanos;
-    }
+    // Event loop only.
+    private long nextCheckNanos;
+    private boolean attemptTimedOut;
 
     /** Creates a request whose ID must be unique within its stream. */
-    static <Q, R> PendingRequest<R> of(
+    PendingRequest(
             long id,
             KvMethod.Batching<Q, R> batching,
             Q request,
+            long regionId,
             long attemptTimeoutNanos,
             long timeoutNanos,
             Runnable onAttemptTimeout) {
-        return new PendingRequest<>(
-                batching,
-                batching.wrapRequest(id, request),
-                onAttemptTimeout,
-                attemptTimeoutNanos,
-                timeoutNanos);
+        this.id = id;
+        this.batching = batching;
+        this.request = request;
+        this.regionId = regionId;
+        this.onAttemptTimeout = onAttemptTimeout;
+        this.attemptTimeoutNanos = attemptTimeoutNanos;
+        this.nextCheckNanos = startNanos + LivenessProbe.firstCheckNanos(attemptTimeoutNanos);
+        this.deadlineNanos = startNanos + timeoutNanos;
     }
 
     long id() {
-        return command.getId();
+        return id;
     }
 
-    BatchCommand command() {
-        return command;
+    BatchCommand toCommand(long nowNanos) {
+        long timeoutMs = Math.max(1, TimeUnit.NANOSECONDS.toMillis(deadlineNanos - nowNanos));
+        return batching.wrapRequest(id, request, Ints.saturatedCast(timeoutMs));
     }
 
-    /** Returns the time until the next timeout. */
+    /** Returns the time until the next check or the deadline. */
     long remainingNanos(long nowNanos) {
-        return nextTimeoutNanos - nowNanos;
+        return nextCheckNanos - nowNanos;
+    }
+
+    /** Returns the time until sending the request would risk an unknown outcome. */
+    long nanosLeftToSend(long nowNanos) {
+        return deadlineNanos - nowNanos - Math.min(RESERVE_NANOS, (deadlineNanos - startNanos) / 2);
+    }
+
+    boolean isExpired(long nowNanos) {
+        return deadlineNanos - nowNanos <= 0;
     }
 
     /**
-     * Restarts the per-attempt timeout from the last progress of a large response, and returns
-     * whether any time remains.
+     * Runs a {@link LivenessProbe#check} if one is due. Returns true once, when the attempt times
+     * out.
      */
-    boolean postponeTimeout(long nowNanos, long nanosSinceProgress) {
-        long nanos = Math.min(attemptTimeoutNanos - nanosSinceProgress, deadlineNanos - nowNanos);
-        nextTimeoutNanos = nowNanos + nanos;
-        return nanos > 0;
-    }
-
-    /** Moves the next timeout to the deadline, and returns whether any time remains. */
-    boolean extendToDeadline(long nowNanos) {
-        nextTimeoutNanos = deadlineNanos;
-        return deadlineNanos - nowNanos > 0;
+    boolean checkTimeout(long nowNanos, LivenessProbe liveness, boolean isUnprobed) {
+        if (attemptTimedOut || remainingNanos(nowNanos) > 0) {
+            return false;
+        }
+        long nanos = liveness.check(regionId, startNanos, attemptTimeoutNanos, isUnprobed);
+        attemptTimedOut = nanos <= 0;
+        nextCheckNanos =
+                attemptTimedOut
+                        ? deadlineNanos
+                        : nowNanos + Math.min(nanos, deadlineNanos - nowNanos);
+        return attemptTimedOut;
     }
 
     /**
@@ -82,7 +92,7 @@ final class PendingRequest<R> {
      * deadline.
      */
     void onTimeout(long nowNanos) {
-        if (extendToDeadline(nowNanos)) {
+        if (!isExpired(nowNanos)) {
             onAttemptTimeout.run();
         } else {
             fail(Status.DEADLINE_EXCEEDED, true);

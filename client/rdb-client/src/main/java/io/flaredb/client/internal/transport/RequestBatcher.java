@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.transport;
 
+import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.grpc.Channel;
@@ -17,7 +18,6 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.LongSupplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -28,11 +28,11 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>{@link #send} is thread-safe. All other state belongs to the event loop.
  *
- * <p>A request that is still queued at its per-attempt timeout fails. If a sent request exceeds
- * that timeout, the connection may be half-open, so later requests use a new stream. The old stream
- * remains open until all its requests have completed or expired. A stream that has not become ready
- * by then is also replaced, because gRPC may have queued it in an idle channel that does not
- * connect.
+ * <p>The {@link LivenessProbe} decides when an attempt times out. A request that is then still
+ * queued fails. If it was sent, the connection may be half-open, so later requests use a new
+ * stream. The old stream remains open until all its requests have completed or expired. A stream
+ * that has not become ready by then is also replaced, because gRPC may have queued it in an idle
+ * channel that does not connect.
  */
 public final class RequestBatcher implements RequestStream.Owner {
     /**
@@ -56,22 +56,31 @@ public final class RequestBatcher implements RequestStream.Owner {
     static final Status QUEUE_TIMEOUT =
             Status.DEADLINE_EXCEEDED.withDescription("is busy with earlier requests");
 
+    /** The status of a request that was queued for a slow store until too little time remained. */
+    public static final Status BACKLOG =
+            Status.RESOURCE_EXHAUSTED.withDescription("is busy with earlier requests");
+
     private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+
+    /** A sweep visits every request, so this bounds its share of the event loop's time. */
+    private static final long SWEEP_DELAY_NANOS_PER_REQUEST = 2_000;
 
     private final EventLoop loop;
     private final Channel channel;
-    private final LongSupplier nanosSinceProgress;
+    private final LivenessProbe liveness;
     private final UnaryOperator<Status> checkDenial;
     private final Runnable drain = this::drain;
+    private final long createdNanos = System.nanoTime();
     private final AtomicLong ids = new AtomicLong();
 
-    private final Queue<PendingRequest<?>> arrived =
+    private final Queue<PendingRequest<?, ?>> arrived =
             new ConcurrentLinkedQueue<>(); // drained by the event loop
     private final AtomicBoolean drainScheduled =
             new AtomicBoolean(); // whether a drain is scheduled
 
     // Event loop only.
-    private final Deque<PendingRequest<?>> waiting = new ArrayDeque<>(); // bounded by max-in-flight
+    private final Deque<PendingRequest<?, ?>> waiting =
+            new ArrayDeque<>(); // bounded by max-in-flight
     private final List<RequestStream> streams = new ArrayList<>(); // all open streams
     private @Nullable RequestStream current; // accepts new requests; null until opened
     private @Nullable ScheduledFuture<?> sweep;
@@ -80,17 +89,15 @@ public final class RequestBatcher implements RequestStream.Owner {
     /**
      * Creates a batcher that runs on the channel's event loop.
      *
-     * @param nanosSinceProgress supplies the time since part of a large response arrived, which
-     *     restarts the per-attempt timeouts of sent requests
      * @param checkDenial see {@link IdentityInterceptor#checkDenial}
      */
     RequestBatcher(
             EventLoop loop,
             Channel channel,
-            LongSupplier nanosSinceProgress,
+            LivenessProbe liveness,
             UnaryOperator<Status> checkDenial) {
         this.checkDenial = checkDenial;
-        this.nanosSinceProgress = nanosSinceProgress;
+        this.liveness = liveness;
         this.loop = loop;
         this.channel = channel;
     }
@@ -98,7 +105,8 @@ public final class RequestBatcher implements RequestStream.Owner {
     /**
      * Queues a request for sending. Never blocks.
      *
-     * @param attemptTimeoutNanos the time after which an unsent request fails with
+     * @param regionId the region that the store must lead, or {@link LivenessProbe#ANY_REPLICA}
+     * @param attemptTimeoutNanos the silence after which an unsent request fails with
      *     DEADLINE_EXCEEDED
      * @param timeoutNanos the time after which any request fails with DEADLINE_EXCEEDED; at least
      *     {@code attemptTimeoutNanos}
@@ -111,14 +119,16 @@ public final class RequestBatcher implements RequestStream.Owner {
     public <Q, R> CompletableFuture<R> send(
             KvMethod.Batching<Q, R> batching,
             Q request,
+            long regionId,
             long attemptTimeoutNanos,
             long timeoutNanos,
             Runnable onAttemptTimeout) {
-        PendingRequest<R> command =
-                PendingRequest.of(
+        PendingRequest<Q, R> command =
+                new PendingRequest<>(
                         ids.incrementAndGet(),
                         batching,
                         request,
+                        regionId,
                         attemptTimeoutNanos,
                         timeoutNanos,
                         onAttemptTimeout);
@@ -157,7 +167,7 @@ public final class RequestBatcher implements RequestStream.Owner {
     private void failArrived(Status status) {
         drainScheduled.set(
                 false); // reset before polling, so that a later sender handles its own request
-        for (PendingRequest<?> late = arrived.poll(); late != null; late = arrived.poll()) {
+        for (PendingRequest<?, ?> late = arrived.poll(); late != null; late = arrived.poll()) {
             late.fail(status, false);
         }
     }
@@ -167,7 +177,7 @@ public final class RequestBatcher implements RequestStream.Owner {
                 false); // reset before polling, so that a later sender schedules another drain
         long now = System.nanoTime();
         long nextNanos = Long.MAX_VALUE;
-        for (PendingRequest<?> next = arrived.poll(); next != null; next = arrived.poll()) {
+        for (PendingRequest<?, ?> next = arrived.poll(); next != null; next = arrived.poll()) {
             waiting.add(next);
             nextNanos = Math.min(nextNanos, next.remainingNanos(now));
         }
@@ -177,7 +187,7 @@ public final class RequestBatcher implements RequestStream.Owner {
 
     private void sendWaiting() {
         if (loop.isShutdown()) { // during its last tasks, a new stream would close while opening
-            List<PendingRequest<?>> unsent = List.copyOf(waiting);
+            List<PendingRequest<?, ?>> unsent = List.copyOf(waiting);
             waiting.clear();
             unsent.forEach(command -> command.fail(CLOSED, false));
             return;
@@ -199,16 +209,20 @@ public final class RequestBatcher implements RequestStream.Owner {
     private void sendMessage(RequestStream stream) {
         int half = (waiting.size() + stream.inFlightCount()) / 2;
         int batchLimit = Math.min(Math.max(half, MIN_BATCH_LIMIT), MAX_MESSAGE_COMMANDS);
-        BatchCommandsRequest.Builder message = BatchCommandsRequest.newBuilder();
+        long now = System.nanoTime();
+        BatchCommandsRequest.Builder message =
+                BatchCommandsRequest.newBuilder()
+                        .setSentMs(1 + TimeUnit.NANOSECONDS.toMillis(now - createdNanos));
         int bytes = 0;
         while (!waiting.isEmpty() && message.getCommandsCount() < batchLimit) {
-            PendingRequest<?> next = waiting.element();
-            bytes += next.command().getSerializedSize();
+            PendingRequest<?, ?> next = waiting.element();
+            BatchCommand command = next.toCommand(now);
+            bytes += command.getSerializedSize();
             if (bytes > MAX_MESSAGE_BYTES && message.getCommandsCount() > 0) {
                 break;
             }
             stream.add(next); // add before removing, so that an OutOfMemoryError cannot lose it
-            message.addCommands(next.command());
+            message.addCommands(command);
             waiting.remove();
         }
         stream.send(message.build());
@@ -230,10 +244,10 @@ public final class RequestBatcher implements RequestStream.Owner {
     public void closed(
             RequestStream stream,
             Status status,
-            List<PendingRequest<?>> unanswered,
+            List<PendingRequest<?, ?>> unanswered,
             boolean maybeSent) {
         streams.remove(stream);
-        List<PendingRequest<?>> unsent = new ArrayList<>();
+        List<PendingRequest<?, ?>> unsent = new ArrayList<>();
         if (stream == current) {
             current = null;
             if (!stream.wasReady()) {
@@ -250,15 +264,22 @@ public final class RequestBatcher implements RequestStream.Owner {
         if (afterNanos == Long.MAX_VALUE) {
             return;
         }
+        long requests = waiting.size();
+        for (RequestStream stream : streams) {
+            requests += stream.inFlightCount();
+        }
+        long delayNanos =
+                Math.max(
+                        afterNanos,
+                        MIN_SWEEP_DELAY_NANOS + requests * SWEEP_DELAY_NANOS_PER_REQUEST);
         ScheduledFuture<?> scheduled = sweep;
         if (scheduled != null) {
-            if (sweepNanos - now <= afterNanos) {
+            if (sweepNanos - now <= delayNanos) {
                 return;
             }
             scheduled.cancel(false);
             sweep = null;
         }
-        long delayNanos = Math.max(MIN_SWEEP_DELAY_NANOS, afterNanos);
         sweepNanos = now + delayNanos;
         try {
             sweep = loop.schedule(this::sweep, delayNanos, TimeUnit.NANOSECONDS);
@@ -272,27 +293,27 @@ public final class RequestBatcher implements RequestStream.Owner {
         sweep = null;
         long now = System.nanoTime();
         RequestStream last = current;
-        Status unsentStatus =
-                last != null && last.wasReady() ? QUEUE_TIMEOUT : Status.DEADLINE_EXCEEDED;
-        List<PendingRequest<?>> unsent = new ArrayList<>();
-        List<PendingRequest<?>> unanswered = new ArrayList<>();
+        boolean connected = last != null && last.wasReady();
+        Status unsentStatus = connected ? QUEUE_TIMEOUT : Status.DEADLINE_EXCEEDED;
+        List<PendingRequest<?, ?>> late = new ArrayList<>();
+        List<PendingRequest<?, ?>> unsent = new ArrayList<>();
+        List<PendingRequest<?, ?>> unanswered = new ArrayList<>();
         long nextNanos = Long.MAX_VALUE;
-        for (PendingRequest<?> command : waiting) {
-            long remainingNanos = command.remainingNanos(now);
-            if (remainingNanos <= 0) {
+        for (int i = waiting.size(); i > 0; i--) {
+            PendingRequest<?, ?> command = waiting.remove();
+            long leftNanos = connected ? command.nanosLeftToSend(now) : Long.MAX_VALUE;
+            if (command.checkTimeout(now, liveness, !connected) || command.isExpired(now)) {
                 unsent.add(command);
+            } else if (leftNanos <= 0) {
+                late.add(command);
             } else {
-                nextNanos = Math.min(nextNanos, remainingNanos);
+                waiting.add(command);
+                nextNanos = Math.min(nextNanos, Math.min(leftNanos, command.remainingNanos(now)));
             }
         }
-        waiting.removeIf(command -> command.remainingNanos(now) <= 0);
         for (RequestStream stream : List.copyOf(streams)) {
-            int before = unanswered.size();
-            nextNanos =
-                    Math.min(
-                            nextNanos,
-                            stream.takeOverdue(now, nanosSinceProgress.getAsLong(), unanswered));
-            boolean stalled = stream.wasReady() ? unanswered.size() > before : !unsent.isEmpty();
+            nextNanos = Math.min(nextNanos, stream.takeOverdue(now, liveness, unanswered));
+            boolean stalled = stream.wasReady() ? stream.isStalled() : !unsent.isEmpty();
             if (stream == current && stalled) {
                 current = null;
             }
@@ -304,6 +325,7 @@ public final class RequestBatcher implements RequestStream.Owner {
         // The stream was replaced first, so that the retries use a new connection.
         unanswered.forEach(command -> command.onTimeout(now));
         unsent.forEach(command -> command.fail(unsentStatus, false));
+        late.forEach(command -> command.fail(BACKLOG, false));
         sendWaiting();
     }
 }

@@ -40,8 +40,11 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
      * The requests by ID. Netty's open-addressing maps are unsuitable: consecutive IDs form one
      * cluster, which every removal would scan.
      */
-    private final Map<Long, PendingRequest<?>> inFlight = new HashMap<>();
+    private final Map<Long, PendingRequest<?, ?>> inFlight = new HashMap<>();
 
+    private final long openedNanos = System.nanoTime();
+    private long respondedNanos = openedNanos;
+    private boolean stalled;
     private boolean wasReady;
     private boolean finishing;
 
@@ -65,7 +68,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         void closed(
                 RequestStream stream,
                 Status status,
-                List<PendingRequest<?>> unanswered,
+                List<PendingRequest<?, ?>> unanswered,
                 boolean maybeSent);
     }
 
@@ -96,13 +99,18 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         return wasReady;
     }
 
+    /** Returns whether an attempt has timed out on this stream or its socket. */
+    boolean isStalled() {
+        return stalled;
+    }
+
     /** Returns the number of in-flight requests. */
     int inFlightCount() {
         return inFlight.size();
     }
 
     /** Registers a request of the next message. Call only while the stream {@link #isReady}. */
-    void add(PendingRequest<?> command) {
+    void add(PendingRequest<?, ?> command) {
         wasReady = true;
         inFlight.put(command.id(), command);
     }
@@ -115,18 +123,20 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
      * Collects the requests that have timed out, and removes those whose deadline has expired.
      * Their responses are then ignored.
      *
-     * @param nanosSinceProgress the time since part of a large response arrived
      * @return the time until the next timeout, or {@link Long#MAX_VALUE} if there is none
      */
-    long takeOverdue(long nowNanos, long nanosSinceProgress, List<PendingRequest<?>> overdue) {
+    long takeOverdue(long nowNanos, LivenessProbe liveness, List<PendingRequest<?, ?>> overdue) {
+        stalled |= wasReady && liveness.predatesReconnect(openedNanos);
+        boolean isUnprobed = liveness.predatesReconnect(respondedNanos);
         long next = Long.MAX_VALUE;
-        for (Iterator<PendingRequest<?>> commands = inFlight.values().iterator();
+        for (Iterator<PendingRequest<?, ?>> commands = inFlight.values().iterator();
                 commands.hasNext(); ) {
-            PendingRequest<?> command = commands.next();
-            if (command.remainingNanos(nowNanos) <= 0
-                    && !command.postponeTimeout(nowNanos, nanosSinceProgress)) {
+            PendingRequest<?, ?> command = commands.next();
+            boolean timedOut = command.checkTimeout(nowNanos, liveness, isUnprobed);
+            stalled |= timedOut;
+            if (timedOut || command.isExpired(nowNanos)) {
                 overdue.add(command);
-                if (!command.extendToDeadline(nowNanos)) {
+                if (command.isExpired(nowNanos)) {
                     commands.remove();
                     continue;
                 }
@@ -164,8 +174,9 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     @Override
     public void onMessage(BatchCommandsResponse response) {
         runOnLoop(() -> {
+            respondedNanos = System.nanoTime();
             for (BatchResponse element : response.getResponsesList()) {
-                PendingRequest<?> command = inFlight.remove(element.getId());
+                PendingRequest<?, ?> command = inFlight.remove(element.getId());
                 if (command != null) { // null if the request has expired
                     command.onResponse(element, owner);
                 }
@@ -177,7 +188,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     @Override
     public void onClose(Status status, Metadata trailers) {
         runLater(() -> {
-            List<PendingRequest<?>> unanswered = new ArrayList<>(inFlight.values());
+            List<PendingRequest<?, ?>> unanswered = new ArrayList<>(inFlight.values());
             inFlight.clear();
             owner.closed(
                     this, requestStatus(status), unanswered, !ConnectionRejection.isIn(trailers));

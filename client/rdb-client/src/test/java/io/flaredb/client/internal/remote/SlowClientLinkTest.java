@@ -5,6 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.scripted.ScriptedLeadership;
+import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.testfaults.TcpProxy;
 import java.io.IOException;
@@ -54,6 +56,8 @@ class SlowClientLinkTest extends SingleStoreFixture {
     /** The upload takes 3 s, and the per-attempt timeout for its size is 2.5 s. */
     @Test
     void largeRequestIsSentOnce() throws IOException {
+        storeServer.close();
+        storeServer = ScriptedServer.start(store, new ScriptedLeadership());
         try (TcpProxy link = connectAt(MIB / 2)) {
             int connections = storeServer.connections.get();
 

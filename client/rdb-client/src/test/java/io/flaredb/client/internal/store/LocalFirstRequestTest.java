@@ -19,6 +19,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.SessionExpired;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -30,22 +31,30 @@ class LocalFirstRequestTest {
     private static final RawPutResponse NOT_LEADER =
             rejection(RegionError.newBuilder().setNotLeader(NotLeader.getDefaultInstance()));
 
+    private static final int CHECKS_AS_LEADER = 1;
+
+    private final AtomicInteger leadershipChecks = new AtomicInteger();
     private final Timer timer = new Timer("timer");
     private final CompletableFuture<Boolean> timeoutsEnabled = new CompletableFuture<>();
     private final RegionSessions sessions = new RegionSessions(() -> 1);
-    private final CompletableFuture<RawPutResponse> local = new CompletableFuture<>();
+    private CompletableFuture<RawPutResponse> local = new CompletableFuture<>();
     private final CompletableFuture<RawPutResponse> network = new CompletableFuture<>();
     private final CompletableFuture<RequestId> localId = new CompletableFuture<>();
     private final CompletableFuture<RequestId> networkId = new CompletableFuture<>();
-    private final CompletableFuture<RawPutResponse> result = start();
+    private final CompletableFuture<RawPutResponse> result = start(Duration.ofMillis(1));
 
-    private CompletableFuture<RawPutResponse> start() {
+    private CompletableFuture<RawPutResponse> start(Duration timeout) {
         timer.after(0, timeoutsEnabled::join);
         var attempt =
                 new ClusterClient.LocalAttempt<RawPutResponse>() {
                     @Override
                     public long regionId() {
                         return 1;
+                    }
+
+                    @Override
+                    public boolean isLeader() {
+                        return leadershipChecks.incrementAndGet() <= CHECKS_AS_LEADER;
                     }
 
                     @Override
@@ -63,7 +72,7 @@ class LocalFirstRequestTest {
                             return network;
                         },
                         timer,
-                        Deadline.after(Duration.ofMillis(1)))
+                        Deadline.after(timeout))
                 .start(attempt);
     }
 
@@ -161,6 +170,17 @@ class LocalFirstRequestTest {
                 });
 
         assertThat(result.join()).isEqualTo(WRITTEN);
+    }
+
+    @Test
+    void slowAttemptIsHedgedOnlyAfterTheLeadershipIsLost() {
+        local.complete(WRITTEN);
+        local = new CompletableFuture<>();
+        var unused = start(Duration.ofSeconds(5));
+
+        timeOut();
+
+        assertThat(leadershipChecks).hasValue(CHECKS_AS_LEADER + 1);
     }
 
     private void timeOut() {

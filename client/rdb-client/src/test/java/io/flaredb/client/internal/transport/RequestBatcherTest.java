@@ -73,14 +73,14 @@ class RequestBatcherTest {
                         .setRequestId(RequestId.newBuilder().setSequence(++sequence))
                         .setKey(ByteString.copyFromUtf8(key))
                         .build();
-        return batcher.send(batching, request, timeoutNanos, timeoutNanos, () -> {});
+        return batcher.send(batching, request, 1, timeoutNanos, timeoutNanos, () -> {});
     }
 
     private CompletableFuture<RawGetResponse> get(String key) {
         var batching = Objects.requireNonNull(KvMethod.RAW_GET.batching());
         RawGetRequest request =
                 RawGetRequest.newBuilder().setKey(ByteString.copyFromUtf8(key)).build();
-        return batcher.send(batching, request, LONG_NANOS, LONG_NANOS, () -> {});
+        return batcher.send(batching, request, 1, LONG_NANOS, LONG_NANOS, () -> {});
     }
 
     /** Sends requests while the event loop is blocked in a dependent stage. */
@@ -244,7 +244,12 @@ class RequestBatcherTest {
         DefaultEventLoop loop = new DefaultEventLoop();
         ManagedChannel channel = channels.channel(HostAndPort.parseReachable(server.address()));
         channel.shutdownNow();
-        batcher = new RequestBatcher(loop, channel, () -> Long.MAX_VALUE, status -> status);
+        batcher =
+                new RequestBatcher(
+                        loop,
+                        channel,
+                        channels.liveness(HostAndPort.parseReachable(server.address())),
+                        status -> status);
         CountDownLatch go = new CountDownLatch(1);
         loop.execute(() -> waitFor(go));
         CompletableFuture<CompletableFuture<?>> sent = new CompletableFuture<>();
@@ -278,7 +283,7 @@ class RequestBatcherTest {
                 new RequestBatcher(
                         loop,
                         channels.channel(HostAndPort.parseReachable(server.address())),
-                        () -> Long.MAX_VALUE,
+                        channels.liveness(HostAndPort.parseReachable(server.address())),
                         status -> status);
         assertThatThrownBy(() -> put("a", LONG_NANOS)).isInstanceOf(StackOverflowError.class);
 
@@ -312,7 +317,7 @@ class RequestBatcherTest {
                 new RequestBatcher(
                         loop,
                         ClientInterceptors.intercept(channel, stallsFirstCall),
-                        () -> Long.MAX_VALUE,
+                        channels.liveness(HostAndPort.parseReachable(server.address())),
                         status -> status);
         try {
             assertThat(failure(put("a", 1)).maybeSent()).isFalse();

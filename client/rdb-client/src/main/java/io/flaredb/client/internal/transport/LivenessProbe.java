@@ -1,0 +1,176 @@
+package io.flaredb.client.internal.transport;
+
+import com.google.common.primitives.Longs;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.tunnel.CheckRouteRequest;
+import io.flaredb.proto.tunnel.TunnelGrpc;
+import io.grpc.Channel;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Distinguishes a slow store from a failed one, for all requests on one connection. Thread-safe.
+ *
+ * <p>While requests are late, one CheckRoute call at a time asks whether the store still leads
+ * their regions. An overloaded store does not queue that call. An attempt times out only if the
+ * connection is silent or the store does not confirm its leadership. Otherwise, another attempt
+ * would only add to the store's load.
+ */
+public final class LivenessProbe {
+    /**
+     * Replaces the region ID of a request that needs no leader. Such a request waits only while the
+     * store responds to other requests.
+     */
+    public static final long ANY_REPLICA = 0;
+
+    private static final long PROBE_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
+    private static final int MAX_REGIONS_PER_PROBE = 1_024;
+
+    private final Channel channel;
+    private final ChannelActivityInterceptor activity;
+    private volatile long reconnectedNanos = System.nanoTime();
+    private volatile long succeededNanos = reconnectedNanos;
+
+    @GuardedBy("this")
+    private final Set<Long> nextRegions = new HashSet<>();
+
+    /** When the store last failed to confirm its leadership, by region ID. */
+    @GuardedBy("this")
+    private final Map<Long, Long> unconfirmedNanos = new HashMap<>();
+
+    @GuardedBy("this")
+    private boolean probing;
+
+    @GuardedBy("this")
+    private long probedNanos = reconnectedNanos - PROBE_TIMEOUT_NANOS;
+
+    LivenessProbe(Channel channel, ChannelActivityInterceptor activity) {
+        this.channel = channel;
+        this.activity = activity;
+    }
+
+    /** Returns how long an attempt waits before its first {@link #check}. */
+    static long firstCheckNanos(long attemptTimeoutNanos) {
+        return attemptTimeoutNanos / 4;
+    }
+
+    /** Runs an action if an attempt that starts now times out before it completes. */
+    public void monitor(
+            CompletableFuture<?> attempt,
+            long regionId,
+            long attemptTimeoutNanos,
+            Timer timer,
+            Runnable onTimeout) {
+        long startNanos = System.nanoTime();
+        timer.poll(
+                attempt,
+                firstCheckNanos(attemptTimeoutNanos),
+                () ->
+                        check(
+                                regionId,
+                                startNanos,
+                                attemptTimeoutNanos,
+                                predatesReconnect(startNanos)),
+                onTimeout);
+    }
+
+    /**
+     * Checks an attempt that has no response yet, and sends a probe if one is due.
+     *
+     * @param isUnprobed whether probes say nothing about the attempt, because its socket has been
+     *     replaced or its stream has not connected
+     * @return the time until the next check, or at most 0 if the attempt has timed out
+     */
+    long check(long regionId, long startNanos, long attemptTimeoutNanos, boolean isUnprobed) {
+        long now = System.nanoTime();
+        long silentNanos = Math.min(now - startNanos, activity.nanosSinceBulkRead());
+        if (isUnprobed) {
+            return attemptTimeoutNanos - silentNanos;
+        }
+        if (regionId == ANY_REPLICA) {
+            return attemptTimeoutNanos - Math.min(silentNanos, activity.nanosSinceResponse());
+        }
+        synchronized (this) {
+            if (nextRegions.size() < MAX_REGIONS_PER_PROBE) {
+                nextRegions.add(regionId);
+            }
+        }
+        probe(firstCheckNanos(attemptTimeoutNanos));
+        long halfNanos = attemptTimeoutNanos / 2;
+        synchronized (this) {
+            Long unconfirmed = unconfirmedNanos.get(regionId);
+            if (unconfirmed == null || unconfirmed - startNanos < 0) {
+                // The probe gets half of the timeout even if this client was late in sending it.
+                silentNanos =
+                        Longs.min(
+                                silentNanos,
+                                activity.nanosSinceRead(),
+                                halfNanos + now - probedNanos);
+            }
+        }
+        return Math.min(halfNanos, attemptTimeoutNanos - silentNanos);
+    }
+
+    /** Sends a probe, unless one is in flight or was sent within this interval. */
+    public void probe(long intervalNanos) {
+        long now = System.nanoTime();
+        CheckRouteRequest request;
+        synchronized (this) {
+            if (probing || now - probedNanos < intervalNanos) {
+                return;
+            }
+            request = CheckRouteRequest.newBuilder().addAllRegionIds(nextRegions).build();
+            nextRegions.clear();
+            probing = true;
+            probedNanos = now;
+        }
+        Futures.started(() ->
+                        UnaryCall.start(
+                                        channel,
+                                        TunnelGrpc.getCheckRouteMethod(),
+                                        request,
+                                        PROBE_TIMEOUT_NANOS)
+                                .result())
+                .whenComplete((response, error) -> {
+                    if (error == null) {
+                        succeededNanos = System.nanoTime();
+                    }
+                    onProbed(
+                            now,
+                            request.getRegionIdsList(),
+                            error == null ? response.getLedRegionIdsList() : List.of());
+                });
+    }
+
+    /** Returns whether the server has responded to a probe since a time. */
+    public boolean hasSucceededSince(long nanoTime) {
+        return succeededNanos - nanoTime > 0;
+    }
+
+    private synchronized void onProbed(long sentNanos, List<Long> asked, List<Long> led) {
+        if (sentNanos == probedNanos) {
+            long now = System.nanoTime();
+            probing = false;
+            unconfirmedNanos.values().removeIf(time -> now - time > PROBE_TIMEOUT_NANOS);
+            asked.forEach(regionId -> unconfirmedNanos.put(regionId, now));
+            led.forEach(unconfirmedNanos::remove);
+        }
+    }
+
+    /** Records that new calls use a new socket. The probe in flight may never complete. */
+    synchronized void onReconnect() {
+        reconnectedNanos = System.nanoTime();
+        probing = false;
+    }
+
+    boolean predatesReconnect(long nanoTime) {
+        return nanoTime - reconnectedNanos < 0;
+    }
+}

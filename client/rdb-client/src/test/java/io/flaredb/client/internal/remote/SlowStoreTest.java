@@ -1,0 +1,148 @@
+package io.flaredb.client.internal.remote;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.scripted.ReplicatedFixture;
+import io.flaredb.client.scripted.ScriptedLeadership;
+import io.flaredb.client.scripted.ScriptedPlacementDriver;
+import io.flaredb.client.scripted.ScriptedServer;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.proto.kv.BatchCommandsRequest;
+import io.flaredb.proto.kv.BatchCommandsResponse;
+import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.pd.GetClusterInfoRequest;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.grpc.BindableService;
+import io.grpc.stub.ServerCallStreamObserver;
+import io.grpc.stub.StreamObserver;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** A client adds no load to a slow store, but leaves one that has failed. */
+@Timeout(60)
+class SlowStoreTest extends ReplicatedFixture {
+    /** They take longer than the per-attempt timeout. */
+    private static final int PROBES = 6;
+
+    private final ScriptedLeadership leadership = new ScriptedLeadership();
+    private final CompletableFuture<Boolean> respond = new CompletableFuture<>();
+
+    private void serve(BindableService kv) {
+        storeServer.close();
+        storeServer = ScriptedServer.start(kv, leadership);
+        placement.routes = List.of(ScriptedPlacementDriver.replicated(1, 1, addresses()));
+    }
+
+    /** Starts a batched and a unary request. */
+    private CompletableFuture<?> startSlowRequests() {
+        serve(store);
+        db.raw().get(KEY);
+        store.contexts.clear();
+        store.fromNowOn(new Step.RespondAfter(respond));
+        return CompletableFuture.allOf(
+                db.raw().async().put(KEY, VALUE), db.raw().async().batchGet(List.of(KEY)));
+    }
+
+    @Test
+    void slowLeaderGetsEachRequestOnceOnOneStream() {
+        var requests = startSlowRequests();
+
+        await().until(() -> leadership.probes.get() > PROBES || store.calls() > 2);
+        respond.complete(true);
+        requests.join();
+
+        assertThat(store.calls()).isEqualTo(2);
+        assertThat(store.streams).hasValue(1);
+        assertThat(storeServer.connections).hasValue(1);
+        assertThat(second.calls() + third.calls()).isZero();
+    }
+
+    @Test
+    void slowPlacementDriverKeepsItsConnection() {
+        var slow =
+                new PlacementDriverGrpc.PlacementDriverImplBase() {
+                    @Override
+                    public void getClusterInfo(
+                            GetClusterInfoRequest request,
+                            StreamObserver<GetClusterInfoResponse> out) {}
+                };
+        try (ScriptedServer server = ScriptedServer.start(slow, leadership);
+                FlareDb client = FlareDb.connect(server.address(), LONG_TIMEOUT)) {
+            var unused = client.raw().async().get(KEY);
+
+            await().until(() -> leadership.probes.get() > 1 || server.connections.get() > 1);
+
+            assertThat(server.connections).hasValue(1);
+        }
+    }
+
+    @Test
+    void leavesSlowStoreThatLosesTheLeadership() {
+        assertFailsOverAfter(() -> leadership.leads = false);
+    }
+
+    @Test
+    void leavesSlowStoreThatFallsSilent() {
+        assertFailsOverAfter(() -> leadership.responds = false);
+    }
+
+    private void assertFailsOverAfter(Runnable fault) {
+        var requests = startSlowRequests();
+        second.rejectFromNowOn(null);
+        await().until(() -> leadership.probes.get() > 1);
+
+        fault.run();
+
+        requests.join();
+    }
+
+    @Test
+    void backlogFailsDefinitelyWithoutBeingQueuedAgain() {
+        CompletableFuture<BatchCommandsRequest> first = new CompletableFuture<>();
+        serve(
+                new FlareKvGrpc.FlareKvImplBase() {
+                    @Override
+                    public StreamObserver<BatchCommandsRequest> batchCommands(
+                            StreamObserver<BatchCommandsResponse> out) {
+                        var call = (ServerCallStreamObserver<BatchCommandsResponse>) out;
+                        call.disableAutoRequest();
+                        call.request(1);
+                        return new StreamObserver<>() {
+                            @Override
+                            public void onNext(BatchCommandsRequest message) {
+                                first.complete(message);
+                            }
+
+                            @Override
+                            public void onError(Throwable error) {}
+
+                            @Override
+                            public void onCompleted() {}
+                        };
+                    }
+                });
+        db.close();
+        db = connect(FlareDbOptions.defaults());
+        Bytes value = Bytes.wrap(new byte[CongestionWindow.MIN_REQUEST_BYTES / 2]);
+        var unused = db.raw().async().put(KEY, value);
+        assertThat(first.join().getSentMs()).isPositive();
+        assertThat(first.join().getCommands(0).getTimeoutMs()).isBetween(1, 5_000);
+
+        int count = (4 << 20) / value.size(); // more than the stream's buffers hold
+        var puts = Stream.generate(() -> db.raw().async().put(KEY, value)).limit(count).toList();
+
+        assertThat(puts.get(count - 1).handle((done, error) -> error).join())
+                .isInstanceOf(UnavailableException.class)
+                .hasMessageContaining("is busy with earlier requests");
+    }
+}
