@@ -16,11 +16,15 @@
 #                      --in-flight level that is at least as high, so --clients 1,256 measures one client
 #                      with 1 and with 256 in flight, and 256 clients with 1 each
 #   --nodes N          servers per system (1)
+#   --overload LIST    also measure the goodput of puts at these in-flight levels: the successes within a
+#                      deadline of 5 s. Uses the largest client count, and twice --seconds (none)
+#   --cold N           also measure the first N seconds of puts on a new cluster, with the warm load
+#                      generator. Uses the largest client count, with 1 in flight each (0)
 #   --workloads LIST   workloads to run, in order (get,put,cas); FlareDB and etcd also support
 #                      watch-latency (1,000 writes per second), watch-fanout (1,000 watchers), lock
 #                      and transfer (transactions on two of --keys accounts)
-#   --systems LIST     any of flaredb, etcd, zookeeper, redis, redis-merged, rheakv and bare-raft;
-#                      even rounds reverse the order (all)
+#   --systems LIST     any of flaredb, flaredb-etcd (its etcd API), etcd, zookeeper, redis, redis-merged,
+#                      rheakv and bare-raft; even rounds reverse the order (all)
 #   --regions LIST     also measure FlareDB with these region counts, for example 4,16,64
 #   --value-size N     value size in bytes (128)
 #   --keys N           number of raw keys and of CAS keys (100000, limited to 1 GiB of values)
@@ -30,8 +34,9 @@
 #   --no-build         use the existing build
 #
 # report.md and report.json show throughput, latency, and the CPU time per operation of the servers and of
-# the load generator. throughput.png is a bar chart. A write burst slows etcd 3.4's later reads, so etcd is
-# preloaded slowly, and its gets are warmed up and measured before any other workload.
+# the load generator. throughput.png is a bar chart, and goodput.png plots --overload. The connections of
+# etcd and ZooKeeper clients are spread over all nodes; a single client connects to the leader. A write
+# burst slows etcd 3.4's later reads, so that version is preloaded slowly, and its gets are measured first.
 #
 # etcd and Redis are taken from PATH. If they are missing, their Debian packages are unpacked into
 # tools/compare/target/programs; nothing is installed. The other systems are Maven dependencies. A system
@@ -53,7 +58,7 @@ usage_error() {
 root=$(CDPATH='' cd -P "$(dirname "$(readlink -f "$0")")/.." && pwd)
 programs=$root/tools/compare/target/programs
 build=yes
-systems=flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft
+systems=flaredb,flaredb-etcd,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft
 data=${TMPDIR:-/var/tmp}
 options=()
 while [ $# -gt 0 ]; do
@@ -67,7 +72,7 @@ while [ $# -gt 0 ]; do
             exit 0
             ;;
         --no-build) build= ;;
-        --rounds | --seconds | --warm-up | --warm-up-limit | --settle | --nodes | --value-size | --keys)
+        --rounds | --seconds | --warm-up | --warm-up-limit | --settle | --cold | --nodes | --value-size | --keys)
             [[ ${2-} =~ ^[0-9]+(\.[0-9]+)?$ ]] || usage_error "$1 needs a number"
             options+=("$1" "$2")
             shift
@@ -77,7 +82,7 @@ while [ $# -gt 0 ]; do
             data=$2
             shift
             ;;
-        --systems | --regions | --in-flight | --clients | --workloads | --report)
+        --systems | --regions | --in-flight | --overload | --clients | --workloads | --report)
             [ -n "${2-}" ] || usage_error "$1 needs a value"
             [ "$1" != --systems ] || systems=$2
             options+=("$1" "$2")

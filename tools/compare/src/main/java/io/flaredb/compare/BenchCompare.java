@@ -4,6 +4,7 @@ import io.flaredb.bench.DataSet;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import io.flaredb.compare.load.Scenario;
+import io.flaredb.compare.report.GoodputChart;
 import io.flaredb.compare.report.JsonComparisonReport;
 import io.flaredb.compare.report.MarkdownReport;
 import io.flaredb.compare.report.ThroughputChart;
@@ -24,6 +25,7 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -45,7 +47,8 @@ import picocli.CommandLine.Spec;
                 "Benchmarks FlareDB and other key-value stores on this machine in"
                         + " interleaved rounds.")
 final class BenchCompare implements Callable<Integer> {
-    private static final String ALL = "flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft";
+    private static final String ALL =
+            "flaredb,flaredb-etcd,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft";
 
     private static final int MAX_REGIONS = 1_024; // The split keys must fit on a command line.
     private static final long CLEANUP_TIMEOUT_SECONDS = 30;
@@ -95,6 +98,17 @@ final class BenchCompare implements Callable<Integer> {
 
     @Option(names = "--nodes", description = "Number of servers per system. Default: 1.")
     private int nodes = 1;
+
+    @Option(
+            names = "--overload",
+            split = ",",
+            description = "Also measure the goodput of puts at these in-flight levels.")
+    private List<Integer> overload = new ArrayList<>();
+
+    @Option(
+            names = "--cold",
+            description = "Also measure this many seconds of puts on a new cluster.")
+    private double cold;
 
     @Option(
             names = "--workloads",
@@ -240,6 +254,8 @@ final class BenchCompare implements Callable<Integer> {
                 workloads,
                 concurrency,
                 isGiven("--clients") ? clients : List.of(1),
+                overload,
+                duration(cold),
                 valueSize,
                 keys == null ? defaultKeyCount(concurrency) : keys);
     }
@@ -257,8 +273,12 @@ final class BenchCompare implements Callable<Integer> {
     }
 
     private int defaultKeyCount(List<Integer> concurrency) {
-        int max = concurrency.stream().mapToInt(Integer::intValue).max().orElse(1);
-        return quick ? 1_000 : DataSet.defaultKeyCount(valueSize, max);
+        int max =
+                Stream.concat(concurrency.stream(), overload.stream())
+                        .mapToInt(Integer::intValue)
+                        .max()
+                        .orElse(1);
+        return quick ? Math.max(1_000, max) : DataSet.defaultKeyCount(valueSize, max);
     }
 
     /**
@@ -316,7 +336,9 @@ final class BenchCompare implements Callable<Integer> {
         System.out.println();
         System.out.print(results.markdown());
         try {
-            ThroughputChart.write(results.samples(), directory.resolve("throughput.png"));
+            ThroughputChart.write(
+                    results.samples(), plan.nodes(), directory.resolve("throughput.png"));
+            GoodputChart.write(results.samples(), plan.nodes(), directory.resolve("goodput.png"));
         } catch (IOException e) {
             System.err.println("bench-compare: cannot write the chart: " + e);
         }

@@ -20,6 +20,8 @@ import java.util.Set;
  * @param duration the measurement time per scenario
  * @param nodes the number of servers per system
  * @param clients the client counts; each runs at every concurrency level that is at least as high
+ * @param overload the concurrency levels at which goodput is measured
+ * @param cold the measurement time on a new cluster, or zero for none
  * @param valueBytes the size of each value
  * @param keys the number of raw keys, and also of CAS keys
  */
@@ -32,6 +34,8 @@ record Plan(
         List<Workload> workloads,
         List<Integer> inFlight,
         List<Integer> clients,
+        List<Integer> overload,
+        Duration cold,
         int valueBytes,
         int keys) {
     /** Time allowed for startup and for delays on a busy machine. */
@@ -64,8 +68,8 @@ record Plan(
         if (duration.isNegative() || duration.isZero()) {
             throw new IllegalArgumentException("--seconds must be positive");
         }
-        if (settling.isNegative()) {
-            throw new IllegalArgumentException("--settle must not be negative");
+        if (settling.isNegative() || cold.isNegative()) {
+            throw new IllegalArgumentException("--settle and --cold must not be negative");
         }
         workloads = List.copyOf(workloads);
         inFlight = List.copyOf(inFlight);
@@ -100,6 +104,13 @@ record Plan(
                     "--in-flight is %s but --clients is %s; each client needs an operation in flight"
                             .formatted(inFlight, clients));
         }
+        overload = overload.stream().distinct().sorted().toList();
+        if (!overload.isEmpty()
+                && (overload.getFirst() < Collections.max(clients) || overload.getLast() > limit)) {
+            throw new IllegalArgumentException(
+                    "--overload is %s; each level must be between %d and %d with %d keys"
+                            .formatted(overload, Collections.max(clients), limit, keys));
+        }
     }
 
     /** Returns the scenarios that the system supports. */
@@ -114,18 +125,29 @@ record Plan(
                 }
             }
         }
+        if (system.hasRemoteClients()) {
+            int count = Collections.max(clients);
+            for (int level : overload) {
+                scenarios.add(
+                        new Scenario(Workload.PUT, level, count, Scenario.Condition.OVERLOAD));
+            }
+            if (cold.isPositive()) {
+                scenarios.add(new Scenario(Workload.PUT, count, count, Scenario.Condition.COLD));
+            }
+        }
         return scenarios;
     }
 
     LoadArguments load(List<String> addresses, List<Scenario> scenarios) {
         return new LoadArguments(
-                addresses, scenarios, duration, warmUp, settling, valueBytes, keys, SEED);
+                addresses, scenarios, duration, warmUp, settling, cold, valueBytes, keys, SEED);
     }
 
     /** Returns the time after which a trial's client process is considered hung. */
     Duration trialTimeout(int scenarios) {
         return duration.plus(settling)
-                .multipliedBy(scenarios)
+                .multipliedBy(scenarios + 2L * overload.size())
+                .plus(cold)
                 .plus(warmUp.atMost())
                 .plus(PRELOAD_TIME_PER_KEY.multipliedBy(keys))
                 .plus(TIMEOUT_MARGIN);

@@ -1,5 +1,6 @@
 package io.flaredb.compare;
 
+import io.flaredb.compare.load.Scenario;
 import io.flaredb.compare.system.ComparedSystem;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -58,6 +59,8 @@ final class RunEnvironment {
                         + " round; median of all rounds",
                 "CPU us/op: the CPU time of all servers, or of the load generator with all its"
                         + " clients, per operation",
+                "cold: the first load of a new cluster; overload: only successes within %s s count"
+                        .formatted(seconds(Scenario.DEADLINE)),
                 "JIT: the JIT compilers' share of the CPU time of the client and the servers");
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.compare;
 
+import io.flaredb.compare.load.LoadClient;
 import io.flaredb.compare.load.Scenario;
 import io.flaredb.compare.load.ScenarioResult;
 import io.flaredb.compare.report.SampleTable;
@@ -8,6 +9,8 @@ import io.flaredb.compare.system.ProcessGroup;
 import io.flaredb.compare.system.ProcessGroup.Child;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.io.Writer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -19,12 +22,14 @@ import java.util.stream.Stream;
 
 /**
  * One round for one system: starts servers with empty data directories, runs all scenarios from one
- * client process, and cleans up.
+ * client process, and cleans up. A cold scenario gets new servers, but the same warm client
+ * process.
  *
  * @param logs the directory for process output
  * @param directory the directory for server data; it must not exist yet
  */
 record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path directory) {
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
     /**
      * Runs the trial and adds its results to {@code samples}.
@@ -36,18 +41,30 @@ record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path direct
     void run(SampleTable samples) throws IOException, InterruptedException {
         Files.createDirectories(directory);
         String prefix = "round-%d-%s".formatted(round, system.name());
-        try (ProcessGroup processes = new ProcessGroup(logs, prefix)) {
+        try (ProcessGroup servers = new ProcessGroup(logs, prefix);
+                ProcessGroup coldServers = new ProcessGroup(logs, prefix + "-cold");
+                ProcessGroup processes = new ProcessGroup(logs, prefix)) {
             List<Scenario> scenarios = plan.scenarios(system);
-            List<String> addresses = system.start(directory, plan.nodes(), processes);
+            List<String> addresses = system.start(directory, plan.nodes(), servers);
             Child client =
                     processes.start(
                             "client",
                             system.client(directory, plan.load(addresses, scenarios)),
                             Map.of());
             Duration timeout = plan.trialTimeout(scenarios.size());
-            boolean exited = client.process().waitFor(timeout.toSeconds(), TimeUnit.SECONDS);
+            long deadlineNanos = System.nanoTime() + timeout.toNanos();
+            boolean exited;
+            try {
+                if (awaitColdClusterRequest(client, deadlineNanos)) {
+                    replaceCluster(servers, coldServers, client);
+                }
+                exited =
+                        client.process()
+                                .waitFor(deadlineNanos - System.nanoTime(), TimeUnit.NANOSECONDS);
+            } finally {
+                results(client).forEach(each -> samples.add(system.name(), round, each));
+            }
             List<ScenarioResult> results = results(client);
-            results.forEach(each -> samples.add(system.name(), round, each));
             if (!exited || client.process().exitValue() != 0 || results.size() < scenarios.size()) {
                 throw new IllegalStateException(
                         "completed %d of %d scenarios%s\n%s"
@@ -58,7 +75,9 @@ record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path direct
                                         client.outputTail()));
             }
             for (ScenarioResult each : results) {
-                if (each.failures() > 0 || each.perSecond() == 0) {
+                boolean mayFail =
+                        Scenario.parse(each.scenario()).condition() == Scenario.Condition.OVERLOAD;
+                if (!mayFail && (each.failures() > 0 || each.perSecond() == 0)) {
                     throw new IllegalStateException(
                             "%s: %,d operations failed; first failure: %s"
                                     .formatted(
@@ -67,6 +86,26 @@ record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path direct
             }
         } finally {
             delete(directory);
+        }
+    }
+
+    /** Returns false if the client exits or the deadline passes first. */
+    private static boolean awaitColdClusterRequest(Child client, long deadlineNanos)
+            throws IOException, InterruptedException {
+        while (!client.process().waitFor(POLL_INTERVAL) && System.nanoTime() - deadlineNanos < 0) {
+            if (Files.readAllLines(client.output()).contains(LoadClient.COLD_CLUSTER_REQUEST)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private void replaceCluster(ProcessGroup warm, ProcessGroup cold, Child client)
+            throws IOException {
+        warm.close();
+        Path data = Files.createDirectory(directory.resolve("cold"));
+        try (Writer input = client.process().outputWriter(StandardCharsets.UTF_8)) {
+            input.write(String.join(",", system.start(data, plan.nodes(), cold)));
         }
     }
 

@@ -53,6 +53,8 @@ class PlanTest {
                 List.of(Workload.PUT),
                 inFlight,
                 clients,
+                List.of(),
+                Duration.ZERO,
                 128,
                 keys);
     }

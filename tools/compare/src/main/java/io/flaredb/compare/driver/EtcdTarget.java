@@ -24,10 +24,10 @@ import io.flaredb.compare.etcd.proto.TxnResponse;
 import io.flaredb.compare.etcd.proto.UnlockRequest;
 import io.flaredb.compare.etcd.proto.UnlockResponse;
 import io.flaredb.compare.load.ComparedTarget;
-import io.flaredb.compare.load.LoadClient;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.StreamObserver;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -38,8 +38,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The benchmark driver for etcd's v3 API. All calls go directly to the leader over one connection.
- * Reads are linearizable, and a compare-and-swap is a transaction on {@code mod_revision}.
+ * The benchmark driver for etcd's v3 API. All calls go to one node over one connection. Reads are
+ * linearizable, and a compare-and-swap is a transaction on {@code mod_revision}.
  */
 final class EtcdTarget extends ComparedTarget {
     /** Longer than any scenario, so that the leases of lock contenders need no renewal. */
@@ -51,12 +51,15 @@ final class EtcdTarget extends ComparedTarget {
 
     private final ManagedChannel channel;
     private final KVStub kv;
+    private final boolean isVersion34;
+    private final @Nullable Duration putTimeout;
     private @Nullable EtcdWatchStream watches; // opened by the first watch
     private CompletableFuture<Void> preloaded = CompletableFuture.allOf(); // guarded by this
 
-    /** Connects to the leader at {@code address}. */
-    EtcdTarget(String address) {
+    EtcdTarget(String address, boolean isVersion34, @Nullable Duration putTimeout) {
         super("etcd");
+        this.isVersion34 = isVersion34;
+        this.putTimeout = putTimeout;
         // Saves CPU time: no retry buffers, and no pings to tune the flow control window.
         channel =
                 NettyChannelBuilder.forTarget(address)
@@ -68,27 +71,21 @@ final class EtcdTarget extends ComparedTarget {
         kv = KVGrpc.newStub(channel);
     }
 
-    public static void main(String[] arguments) {
-        LoadClient.main(
-                arguments,
-                addresses -> {
-                    String leader = EtcdLeader.among(addresses);
-                    return _ -> new EtcdTarget(leader);
-                });
-    }
-
     /**
      * etcd 3.4 copies its read buffer for every read. The buffer starts with 512 entries, grows to
      * the largest number of writes between two backend commits, and does not shrink.
      */
     @Override
     protected boolean writesSlowLaterReads() {
-        return true;
+        return isVersion34;
     }
 
-    /** Preloads slowly, so that the read buffer keeps its initial size. */
+    /** Preloads etcd 3.4 slowly, so that the read buffer keeps its initial size. */
     @Override
     protected synchronized CompletableFuture<Void> preload(List<Map.Entry<Bytes, Bytes>> entries) {
+        if (!isVersion34) {
+            return super.preload(entries);
+        }
         preloaded = preloaded.thenComposeAsync(_ -> super.preload(entries), PRELOAD_PAUSE);
         return preloaded;
     }
@@ -96,7 +93,8 @@ final class EtcdTarget extends ComparedTarget {
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
         FutureObserver<PutResponse> observer = new FutureObserver<>();
-        kv.put(put(raw(key), value), observer);
+        KVStub stub = putTimeout == null ? kv : kv.withDeadlineAfter(putTimeout);
+        stub.put(put(raw(key), value), observer);
         return observer.future;
     }
 

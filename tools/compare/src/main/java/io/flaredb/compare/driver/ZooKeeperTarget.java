@@ -4,7 +4,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.compare.load.ComparedTarget;
 import io.flaredb.compare.load.LoadClient;
 import java.io.IOException;
-import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -16,6 +15,8 @@ import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
+import org.apache.zookeeper.client.FourLetterWordMain;
+import org.apache.zookeeper.common.X509Exception.SSLContextException;
 
 /**
  * The benchmark driver for ZooKeeper, using the asynchronous API on one session. Each key is a
@@ -34,13 +35,13 @@ final class ZooKeeperTarget extends ComparedTarget {
 
     private final ZooKeeper client;
 
-    ZooKeeperTarget(List<String> addresses)
+    ZooKeeperTarget(String address)
             throws IOException, InterruptedException, KeeperException, TimeoutException {
         super("zookeeper");
         CountDownLatch connected = new CountDownLatch(1);
         client =
                 new ZooKeeper(
-                        String.join(",", addresses),
+                        address,
                         SESSION_MILLIS,
                         event -> {
                             if (event.getState() == KeeperState.SyncConnected) {
@@ -48,15 +49,32 @@ final class ZooKeeperTarget extends ComparedTarget {
                             }
                         });
         if (!connected.await(READY_SECONDS, TimeUnit.SECONDS)) {
-            throw new TimeoutException(
-                    "timed out waiting for a ZooKeeper session with " + addresses);
+            throw new TimeoutException("timed out waiting for a ZooKeeper session with " + address);
         }
         makeParent(RAW);
         makeParent(VERSIONED);
     }
 
     public static void main(String[] arguments) {
-        LoadClient.main(arguments, addresses -> _ -> new ZooKeeperTarget(addresses));
+        LoadClient.main(
+                arguments,
+                addresses -> {
+                    NodeRotation nodes =
+                            NodeRotation.fromLeader(addresses, ZooKeeperTarget::isLeader);
+                    return pipelined -> new ZooKeeperTarget(nodes.next(pipelined));
+                });
+    }
+
+    private static boolean isLeader(String address) {
+        String[] hostAndPort = address.split(":", 2);
+        try {
+            String status =
+                    FourLetterWordMain.send4LetterWord(
+                            hostAndPort[0], Integer.parseInt(hostAndPort[1]), "srvr");
+            return status.contains("Mode: leader") || status.contains("Mode: standalone");
+        } catch (IOException | SSLContextException notReady) {
+            return false;
+        }
     }
 
     private void makeParent(String path) throws InterruptedException, KeeperException {

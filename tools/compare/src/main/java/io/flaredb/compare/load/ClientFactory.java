@@ -2,7 +2,7 @@ package io.flaredb.compare.load;
 
 import io.flaredb.bench.Target;
 
-/** Opens clients of one compared system. They stay open until the process exits. */
+/** Opens clients of one compared system. */
 @FunctionalInterface
 public interface ClientFactory {
     /**
@@ -12,4 +12,14 @@ public interface ClientFactory {
      * @throws Exception on any failure, which terminates the process
      */
     Target open(boolean pipelined) throws Exception;
+
+    /**
+     * Opens a pipelined client that sends {@link Scenario#DEADLINE} with its puts, if the protocol
+     * has deadlines.
+     *
+     * @throws Exception on any failure, which terminates the process
+     */
+    default Target openWithDeadline() throws Exception {
+        return open(true);
+    }
 }

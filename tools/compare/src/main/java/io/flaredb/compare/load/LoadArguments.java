@@ -15,6 +15,7 @@ import java.util.stream.Collectors;
  * @param duration the measurement time per scenario
  * @param warmUp the bounds of the initial warm-up, which runs until JIT compilation subsides
  * @param settling the unmeasured run time before each scenario
+ * @param cold the measurement time of a cold scenario
  * @param valueBytes the size of each value
  * @param keys the number of keys
  * @param seed the seed for key choices and values
@@ -25,10 +26,11 @@ public record LoadArguments(
         Duration duration,
         WarmUp warmUp,
         Duration settling,
+        Duration cold,
         int valueBytes,
         int keys,
         long seed) {
-    private static final int LENGTH = 9;
+    private static final int LENGTH = 10;
 
     public LoadArguments {
         addresses = List.copyOf(addresses);
@@ -37,6 +39,27 @@ public record LoadArguments(
             throw new IllegalArgumentException(
                     "at least one address and one scenario are required");
         }
+    }
+
+    List<Scenario> scenariosUnder(Scenario.Condition condition) {
+        return scenarios.stream().filter(each -> each.condition() == condition).toList();
+    }
+
+    /**
+     * Returns the arguments for a cold scenario. It has few keys, because a long preload would warm
+     * the servers.
+     */
+    LoadArguments forColdCluster(String coldAddresses, Scenario scenario) {
+        return new LoadArguments(
+                split(coldAddresses),
+                List.of(scenario),
+                duration,
+                warmUp,
+                settling,
+                cold,
+                valueBytes,
+                scenario.inFlight(),
+                seed);
     }
 
     /** Returns these values as command-line arguments. */
@@ -48,6 +71,7 @@ public record LoadArguments(
                 Long.toString(warmUp.atLeast().toMillis()),
                 Long.toString(warmUp.atMost().toMillis()),
                 Long.toString(settling.toMillis()),
+                Long.toString(cold.toMillis()),
                 Integer.toString(valueBytes),
                 Integer.toString(keys),
                 Long.toString(seed));
@@ -58,7 +82,8 @@ public record LoadArguments(
         if (arguments.size() != LENGTH) {
             throw new IllegalArgumentException(
                     "expected addresses, scenarios, duration, minimum and maximum"
-                            + " warm-up, settling time, value size, key count and seed; got "
+                            + " warm-up, settling time, cold duration, value size, key count"
+                            + " and seed; got "
                             + arguments);
         }
         return new LoadArguments(
@@ -67,9 +92,10 @@ public record LoadArguments(
                 millis(arguments.get(2)),
                 new WarmUp(millis(arguments.get(3)), millis(arguments.get(4))),
                 millis(arguments.get(5)),
-                Integer.parseInt(arguments.get(6)),
+                millis(arguments.get(6)),
                 Integer.parseInt(arguments.get(7)),
-                Long.parseLong(arguments.get(8)));
+                Integer.parseInt(arguments.get(8)),
+                Long.parseLong(arguments.get(9)));
     }
 
     private static Duration millis(String text) {

@@ -5,7 +5,9 @@ import io.flaredb.bench.Target;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bytes.Bytes;
 import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -18,6 +20,11 @@ import java.util.function.DoubleSupplier;
  * prints their results.
  */
 public final class LoadClient {
+    /**
+     * The output line that asks the parent process to start new servers, and to write their
+     * addresses to stdin.
+     */
+    public static final String COLD_CLUSTER_REQUEST = "waiting for a cold cluster";
 
     private static final Bytes PROBE = Bytes.utf8("probe");
     private static final long READY_NANOS = TimeUnit.SECONDS.toNanos(90);
@@ -73,9 +80,45 @@ public final class LoadClient {
     public static void main(String[] arguments, Connector connector) {
         runAndExit(() -> {
             LoadArguments load = LoadArguments.parse(List.of(arguments));
-            ClientFactory factory = connector.connect(load.addresses());
-            run(pipelined -> awaitWrites(factory.open(pipelined)), servers(), load, System.out);
+            run(connect(connector, load), servers(), load, System.out);
+            for (Scenario scenario : load.scenariosUnder(Scenario.Condition.COLD)) {
+                System.out.println(COLD_CLUSTER_REQUEST);
+                String addresses = new String(System.in.readAllBytes(), StandardCharsets.UTF_8);
+                runCold(connector, load.forColdCluster(addresses, scenario), scenario);
+            }
         });
+    }
+
+    private static void runCold(Connector connector, LoadArguments load, Scenario scenario)
+            throws Exception {
+        ScenarioRunner runner = new ScenarioRunner(connect(connector, load), servers(), load);
+        JitMonitor jit = JitMonitor.ofTrial();
+        var _ = jit.nextShare();
+        LoadResult result = runner.run(scenario, Duration.ZERO, load.cold());
+        System.out.println(
+                ScenarioResult.of(scenario, result, Duration.ZERO, jit.nextShare()).toLine());
+    }
+
+    /**
+     * Returns a factory whose first clients wait until their nodes accept writes. A write from
+     * every client would warm a cold cluster.
+     */
+    private static ClientFactory connect(Connector connector, LoadArguments load) throws Exception {
+        ClientFactory factory = connector.connect(load.addresses());
+        return new ClientFactory() {
+            private int opened;
+
+            @Override
+            public Target open(boolean pipelined) throws Exception {
+                Target client = factory.open(pipelined);
+                return opened++ <= load.addresses().size() ? awaitWrites(client) : client;
+            }
+
+            @Override
+            public Target openWithDeadline() throws Exception {
+                return factory.openWithDeadline();
+            }
+        };
     }
 
     /** Returns the trial's servers, which are the other children of this process's parent. */
@@ -103,7 +146,7 @@ public final class LoadClient {
     }
 
     /**
-     * Runs the scenarios against a system that already accepts writes.
+     * Runs all but the cold scenarios against a system that already accepts writes.
      *
      * @param servers the processes whose CPU time is reported as the servers'
      * @param out receives one {@link ScenarioResult#toLine()} after each scenario
@@ -115,12 +158,12 @@ public final class LoadClient {
         DoubleSupplier compiling = JitMonitor.ofTrial()::nextShare;
         ScenarioRunner runner = new ScenarioRunner(factory, servers, load);
         List<List<Scenario>> phases = runner.phases();
-        WarmUp bounds =
-                new WarmUp(
-                        load.warmUp().atLeast().dividedBy(phases.size()),
-                        load.warmUp().atMost().dividedBy(phases.size()));
         Duration warmedUp = Duration.ZERO;
         for (List<Scenario> phase : phases) {
+            WarmUp bounds =
+                    new WarmUp(
+                            load.warmUp().atLeast().dividedBy(phases.size()),
+                            load.warmUp().atMost().dividedBy(phases.size()));
             warmedUp =
                     warmedUp.plus(warmUp(bounds, length -> pass(runner, phase, length), compiling));
             for (Scenario scenario : phase) {
@@ -130,6 +173,17 @@ public final class LoadClient {
                                 .toLine());
                 out.flush();
             }
+        }
+        // Queues take up to a deadline to fill, and operations then complete in waves.
+        Duration filling = Collections.min(List.of(Scenario.DEADLINE, load.duration()));
+        for (Scenario scenario : load.scenariosUnder(Scenario.Condition.OVERLOAD)) {
+            LoadResult result = runner.run(scenario, filling, load.duration().multipliedBy(2));
+            out.println(
+                    ScenarioResult.of(scenario, result, warmedUp, compiling.getAsDouble())
+                            .toLine());
+        }
+        if (!load.scenariosUnder(Scenario.Condition.COLD).isEmpty()) {
+            runner.closeClients(); // They would keep reconnecting to the stopped servers.
         }
     }
 

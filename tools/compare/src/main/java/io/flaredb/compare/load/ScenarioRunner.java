@@ -12,6 +12,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -24,6 +26,7 @@ final class ScenarioRunner {
 
     private final List<Target> pipelinedClients = new ArrayList<>();
     private final List<Target> sequentialClients = new ArrayList<>();
+    private final List<Target> overloadClients = new ArrayList<>();
     private final List<Scenario> scenarios;
     private final LoadRunner runner;
     private final boolean getsFirst;
@@ -32,22 +35,27 @@ final class ScenarioRunner {
             throws Exception {
         Target preloader = factory.open(true);
         pipelinedClients.add(preloader);
-        scenarios = load.scenarios();
+        scenarios = load.scenariosUnder(Scenario.Condition.WARM);
         getsFirst = preloader instanceof ComparedTarget target && target.writesSlowLaterReads();
         runner =
                 new LoadRunner(
                         List.of(preloader),
                         servers,
                         new DataSet(load.keys(), CONTENDED_KEYS, load.valueBytes(), load.seed()));
-        for (Scenario scenario : scenarios) {
+        for (Scenario scenario : load.scenarios()) {
             List<Target> pool = pool(scenario);
             while (pool.size() < scenario.clients()) {
-                pool.add(factory.open(scenario.isPipelined()));
+                pool.add(
+                        scenario.condition() == Scenario.Condition.OVERLOAD
+                                ? new GoodputTarget(factory.openWithDeadline(), System::nanoTime)
+                                : factory.open(scenario.isPipelined()));
             }
         }
     }
 
-    /** Groups the scenarios. Each group is warmed up and measured before the next one starts. */
+    /**
+     * Groups the warm scenarios. Each group is warmed up and measured before the next one starts.
+     */
     List<List<Scenario>> phases() {
         Map<Boolean, List<Scenario>> early =
                 scenarios.stream()
@@ -70,7 +78,19 @@ final class ScenarioRunner {
                 pool(scenario).subList(0, scenario.clients()), options, ProgressListener.NONE);
     }
 
+    /** Closes the clients concurrently, because some take long. */
+    void closeClients() {
+        try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            Stream.of(pipelinedClients, sequentialClients, overloadClients)
+                    .flatMap(List::stream)
+                    .forEach(client -> threads.execute(client::close));
+        }
+    }
+
     private List<Target> pool(Scenario scenario) {
+        if (scenario.condition() == Scenario.Condition.OVERLOAD) {
+            return overloadClients;
+        }
         return scenario.isPipelined() ? pipelinedClients : sequentialClients;
     }
 }

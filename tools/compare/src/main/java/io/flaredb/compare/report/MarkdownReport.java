@@ -130,7 +130,7 @@ public final class MarkdownReport {
                         ? Optional.empty()
                         : samples.ratio(FLAREDB, system, scenario);
         return List.of(
-                scenario.workloadName(),
+                scenario.workloadName() + scenario.conditionSuffix(", "),
                 Integer.toString(scenario.clients()),
                 Integer.toString(scenario.inFlight()),
                 system,

@@ -28,9 +28,9 @@ import org.knowm.xchart.style.markers.SeriesMarkers;
  * count and concurrency. The image is meant to be shown at half its size.
  */
 public final class ThroughputChart {
-    private static final int WIDTH = 1_700;
+    static final int WIDTH = 1_700;
     private static final int PANEL_HEIGHT = 400;
-    private static final Font FONT = new Font(Font.SANS_SERIF, Font.PLAIN, 26);
+    static final Font FONT = new Font(Font.SANS_SERIF, Font.PLAIN, 26);
 
     /** The height of a line of text, relative to the highest bar. */
     private static final double LINE = 0.18;
@@ -39,12 +39,14 @@ public final class ThroughputChart {
 
     /** The Okabe-Ito palette, which color-blind readers can distinguish. */
     private static final List<Integer> COLORS =
-            List.of(0xD55E00, 0x0072B2, 0x009E73, 0x999999, 0x56B4E9, 0xCC79A7, 0xE69F00);
+            List.of(0xD55E00, 0xE69F00, 0x0072B2, 0x009E73, 0x999999, 0x56B4E9, 0xCC79A7, 0x000000);
 
     private static final Map<String, String> LABELS =
             Map.of(
                     "flaredb",
                     "FlareDB",
+                    "flaredb-etcd",
+                    "FlareDB (etcd API)",
                     "zookeeper",
                     "ZooKeeper",
                     "redis",
@@ -63,30 +65,38 @@ public final class ThroughputChart {
      *
      * @throws IOException if the JVM has no fonts or the file cannot be written
      */
-    public static void write(SampleTable samples, Path file) throws IOException {
+    public static void write(SampleTable samples, int nodes, Path file) throws IOException {
         Map<String, List<Scenario>> panels = new LinkedHashMap<>();
         for (Scenario scenario : samples.scenarios()) {
-            panels.computeIfAbsent(title(scenario), _ -> new ArrayList<>()).add(scenario);
+            if (scenario.condition() != Scenario.Condition.OVERLOAD) {
+                panels.computeIfAbsent(title(nodes, scenario), _ -> new ArrayList<>())
+                        .add(scenario);
+            }
         }
         if (panels.isEmpty()) {
             return;
         }
         PlotReport.requireFonts();
         List<XYChart> charts = new ArrayList<>();
-        panels.forEach((title, scenarios) -> charts.add(panel(samples, title, scenarios)));
+        // The highest load comes first.
+        panels.forEach((title, scenarios) -> charts.addFirst(panel(samples, title, scenarios)));
         try (OutputStream out = Files.newOutputStream(file)) {
             BitmapEncoder.saveBitmap(
                     List.copyOf(charts), charts.size(), 1, out, BitmapEncoder.BitmapFormat.PNG);
         }
     }
 
-    private static String title(Scenario scenario) {
-        String clients = scenario.clients() == 1 ? "1 client" : scenario.clients() + " clients";
+    static String topology(int nodes, int clients) {
+        return (nodes == 1 ? "1 node, " : nodes + " nodes, ")
+                + (clients == 1 ? "1 client" : clients + " clients");
+    }
+
+    private static String title(int nodes, Scenario scenario) {
         String load =
                 scenario.clients() > 1 && scenario.inFlight() == scenario.clients()
                         ? "1 in flight each"
                         : scenario.inFlight() + " in flight";
-        return clients + ", " + load + " (operations per second)";
+        return topology(nodes, scenario.clients()) + ", " + load + " (operations per second)";
     }
 
     /** Draws the bars as polygons, because XChart's bar chart cannot put labels above them. */
@@ -115,10 +125,11 @@ public final class ThroughputChart {
                     .setMarker(SeriesMarkers.NONE)
                     .setLineColor(Color.WHITE)
                     .setLineStyle(SeriesLines.NONE)
-                    .setFillColor(new Color(COLORS.get(i % COLORS.size())));
+                    .setFillColor(color(i));
         }
         for (int group = 0; group < scenarios.size(); group++) {
-            String name = label(scenarios.get(group).workloadName());
+            Scenario scenario = scenarios.get(group);
+            String name = label(scenario.workloadName()) + scenario.conditionSuffix(", ");
             chart.addAnnotation(
                     new AnnotationText(name, (group + 0.5) * groupWidth, -LINE / 2, false));
         }
@@ -135,16 +146,23 @@ public final class ThroughputChart {
         return highest;
     }
 
-    private static Optional<Double> median(SampleTable samples, String system, Scenario scenario) {
+    static Optional<Double> median(SampleTable samples, String system, Scenario scenario) {
         return samples.stats(system, scenario, ScenarioResult::perSecond).map(SummaryStats::median);
     }
 
     private static String thousands(double perSecond) {
+        if (perSecond < 1_000) {
+            return Long.toString(Math.round(perSecond));
+        }
         return String.format(
                 Locale.ROOT, perSecond < 10_000 ? "%.1fk" : "%.0fk", perSecond / 1_000);
     }
 
-    private static String label(String name) {
+    static Color color(int system) {
+        return new Color(COLORS.get(system % COLORS.size()));
+    }
+
+    static String label(String name) {
         return LABELS.getOrDefault(name, name);
     }
 

@@ -95,6 +95,6 @@ final class EtcdSystem implements ComparedSystem {
 
     @Override
     public List<String> client(Path directory, LoadArguments load) {
-        return installation.driver("EtcdTarget", load.toArguments());
+        return installation.driver("EtcdLoad", load.toArguments());
     }
 }

@@ -13,9 +13,16 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Starts a placement driver and one FlareDB server per node, with default settings. */
+/** Starts a cluster of FlareDB nodes with default settings. */
 final class FlareDbSystem implements ComparedSystem {
+    /** The API that the clients use. */
+    enum Api {
+        NATIVE,
+        ETCD
+    }
+
     private final Installation installation;
+    private final Api api;
     private final List<Bytes> splitKeys;
 
     /**
@@ -23,14 +30,16 @@ final class FlareDbSystem implements ComparedSystem {
      *
      * @param splitKeys the region boundaries, as text without commas; empty for a single region
      */
-    FlareDbSystem(Installation installation, List<Bytes> splitKeys) {
+    FlareDbSystem(Installation installation, Api api, List<Bytes> splitKeys) {
         this.installation = installation;
+        this.api = api;
         this.splitKeys = splitKeys;
     }
 
     @Override
     public String name() {
-        return splitKeys.isEmpty() ? "flaredb" : "flaredb-" + (splitKeys.size() + 1) + "-regions";
+        String name = api == Api.ETCD ? "flaredb-etcd" : "flaredb";
+        return splitKeys.isEmpty() ? name : name + "-" + (splitKeys.size() + 1) + "-regions";
     }
 
     @Override
@@ -56,39 +65,51 @@ final class FlareDbSystem implements ComparedSystem {
     @Override
     public List<String> start(Path directory, int nodes, ProcessGroup processes)
             throws IOException {
-        List<Integer> ports = LoopbackPorts.free(nodes + 1);
-        int pdPort = ports.getFirst();
-        String pd = LoopbackPorts.address(pdPort);
-        LoopbackPorts.awaitListening(
-                pdPort,
-                processes.start("pd", command("pd", directory.resolve("pd"), pd), environment()));
-        for (int i = 1; i <= nodes; i++) {
-            int port = ports.get(i);
+        List<String> free =
+                LoopbackPorts.free(2 * nodes).stream().map(LoopbackPorts::address).toList();
+        List<String> addresses = free.subList(0, nodes);
+        List<String> etcdAddresses = free.subList(nodes, 2 * nodes);
+        String endpoints = String.join(",", addresses);
+        for (int i = 0; i < nodes; i++) {
+            String name = "node-" + i;
             List<String> command =
                     command(
-                            "server",
-                            directory.resolve("server-" + i),
-                            LoopbackPorts.address(port));
-            command.addAll(List.of("--pd", pd, "--initial-replicas", Integer.toString(nodes)));
-            if (!splitKeys.isEmpty()) {
-                command.add("--initial-regions");
-                command.add(splitKeys.stream().map(Bytes::utf8).collect(joining(",")));
+                            "node",
+                            "--data-dir=" + directory.resolve(name),
+                            "--addr=" + addresses.get(i),
+                            "--join=" + endpoints);
+            if (api == Api.ETCD) {
+                command.add("--etcd-addr=" + etcdAddresses.get(i));
             }
-            LoopbackPorts.awaitListening(
-                    port, processes.start("server-" + i, command, environment()));
+            processes.start(name, command, environment());
         }
-        return List.of(pd);
+        initialize(endpoints, nodes, processes);
+        return api == Api.ETCD ? etcdAddresses : addresses;
     }
 
-    private List<String> command(String subcommand, Path data, String address) {
-        return new ArrayList<>(
-                List.of(
-                        installation.flaredb().toString(),
-                        subcommand,
-                        "--data-dir",
-                        data.toString(),
-                        "--addr",
-                        address));
+    private void initialize(String endpoints, int nodes, ProcessGroup processes)
+            throws IOException {
+        List<String> command =
+                command(
+                        "init",
+                        "--endpoints=" + endpoints,
+                        "--timeout=90s",
+                        "--replicas=" + nodes,
+                        "--pd-members=" + (nodes < 3 ? 1 : 3));
+        if (!splitKeys.isEmpty()) {
+            command.add("--initial-regions");
+            command.add(splitKeys.stream().map(Bytes::utf8).collect(joining(",")));
+        }
+        ProcessGroup.Child init = processes.start("init", command, environment());
+        if (init.process().onExit().join().exitValue() != 0) {
+            throw new IllegalStateException("flaredb init failed:\n" + init.outputTail());
+        }
+    }
+
+    private List<String> command(String... arguments) {
+        List<String> command = new ArrayList<>(List.of(arguments));
+        command.addFirst(installation.flaredb().toString());
+        return command;
     }
 
     private static Map<String, String> environment() {
@@ -103,6 +124,7 @@ final class FlareDbSystem implements ComparedSystem {
 
     @Override
     public List<String> client(Path directory, LoadArguments load) {
-        return installation.driver("FlareDbLoad", load.toArguments());
+        return installation.driver(
+                api == Api.ETCD ? "EtcdLoad" : "FlareDbLoad", load.toArguments());
     }
 }

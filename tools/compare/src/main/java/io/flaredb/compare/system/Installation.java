@@ -23,7 +23,8 @@ public record Installation(
     /** Returns all systems in their default order. */
     public List<ComparedSystem> systems() {
         return List.of(
-                new FlareDbSystem(this, List.of()),
+                new FlareDbSystem(this, FlareDbSystem.Api.NATIVE, List.of()),
+                new FlareDbSystem(this, FlareDbSystem.Api.ETCD, List.of()),
                 new EtcdSystem(this),
                 new ZooKeeperSystem(this),
                 RedisSystem.plain(this),
@@ -38,7 +39,7 @@ public record Installation(
      * @param keys the benchmark's key count; at least {@code regions}
      */
     public ComparedSystem withRegions(int regions, int keys) {
-        return new FlareDbSystem(this, DataSet.splitKeys(keys, regions));
+        return new FlareDbSystem(this, FlareDbSystem.Api.NATIVE, DataSet.splitKeys(keys, regions));
     }
 
     Path flaredb() {

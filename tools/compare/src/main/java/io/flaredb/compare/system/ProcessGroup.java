@@ -86,7 +86,6 @@ public final class ProcessGroup implements AutoCloseable {
             process.destroyForcibly();
             throw new IllegalStateException("shutting down; " + name + " was not started");
         }
-        process.getOutputStream().close();
         return new Child(name, process, output);
     }
 

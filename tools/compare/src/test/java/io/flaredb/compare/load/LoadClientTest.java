@@ -3,6 +3,7 @@ package io.flaredb.compare.load;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
@@ -14,7 +15,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.LongSupplier;
 import java.util.stream.DoubleStream;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
 class LoadClientTest {
@@ -28,6 +31,7 @@ class LoadClientTest {
                     Duration.ofMillis(50),
                     new WarmUp(Duration.ofMillis(20), Duration.ofMillis(30)),
                     Duration.ofMillis(10),
+                    Duration.ZERO,
                     16,
                     100,
                     1);
@@ -45,6 +49,25 @@ class LoadClientTest {
         assertThat(ScenarioResult.isResult(result.toLine())).isTrue();
         assertThat(ScenarioResult.parse(result.toLine())).isEqualTo(result);
         assertThat(ScenarioResult.isResult("INFO: connected")).isFalse();
+    }
+
+    @Test
+    void roundTripsScenariosOfEveryCondition() {
+        for (Scenario.Condition condition : Scenario.Condition.values()) {
+            Scenario scenario = new Scenario(Workload.PUT, 8, 2, condition);
+            assertThat(Scenario.parse(scenario.toString())).isEqualTo(scenario);
+        }
+    }
+
+    @Test
+    void goodputExcludesPutsThatSucceedAfterTheDeadline() {
+        long deadline = Scenario.DEADLINE.toNanos();
+        LongSupplier clock = LongStream.of(0, deadline, 0, deadline + 1).iterator()::nextLong;
+        try (GoodputTarget target = new GoodputTarget(new MapTarget(), clock)) {
+            target.put(Bytes.EMPTY, Bytes.EMPTY).join();
+            assertThatThrownBy(target.put(Bytes.EMPTY, Bytes.EMPTY)::join)
+                    .hasMessageContaining("missed its deadline");
+        }
     }
 
     @Test
