@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
 import io.flaredb.net.connect.ConnectionRejection;
+import io.flaredb.net.connect.UserAgents;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.AnonymousTrafficLimiter;
 import io.flaredb.rpc.memory.FairMemoryPool;
@@ -76,8 +77,6 @@ final class ConnectionLimiter {
     private static final Logger LOG = LoggerFactory.getLogger(ConnectionLimiter.class);
     private static final Attributes.Key<Connection> CONNECTION =
             Attributes.Key.create("connection");
-    private static final Metadata.Key<String> USER_AGENT =
-            Metadata.Key.of("user-agent", Metadata.ASCII_STRING_MARSHALLER);
 
     private enum State {
         PENDING,
@@ -409,8 +408,7 @@ final class ConnectionLimiter {
                 CallerIdentity caller = CallerIdentity.current();
                 return caller.kind() == CallerIdentity.Kind.NODE || caller.forwarded();
             }
-            String userAgent = headers.get(USER_AGENT);
-            return userAgent != null && userAgent.startsWith(RpcChannel.STORE_USER_AGENT);
+            return UserAgents.of(headers).startsWith(UserAgents.STORE);
         }
     }
 }

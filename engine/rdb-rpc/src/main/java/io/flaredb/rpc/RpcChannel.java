@@ -4,6 +4,7 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
 import io.flaredb.net.connect.PeerMarker;
+import io.flaredb.net.connect.UserAgents;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
@@ -17,8 +18,6 @@ import java.util.concurrent.TimeUnit;
  * its host name again after a failure; see {@link HostResolver}.
  */
 public final class RpcChannel {
-    /** The start of the user agent of a connection that a store opens. */
-    public static final String STORE_USER_AGENT = "flaredb-store";
 
     private static final long KEEPALIVE_SECONDS = 10;
 
@@ -59,7 +58,7 @@ public final class RpcChannel {
         return resolver.install(
                         NettyChannelBuilder.forAddress(address.host(), address.port(), credentials)
                                 .intercept(new IdleRaceInterceptor()))
-                .userAgent(STORE_USER_AGENT) // May use the reserved slots.
+                .userAgent(UserAgents.STORE) // May use the reserved slots.
                 .proxyDetector(target -> null) // Ignore the JVM's HTTPS proxy settings.
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
                 // Keepalive pings detect a host that disappeared without closing the connection.

@@ -4,9 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.rpc.memory.InboundCall;
 import io.grpc.CallOptions;
+import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthCheckResponse;
@@ -35,6 +41,8 @@ class InboundMemoryLimiterTest {
     private static final Duration KEEPALIVE = Duration.ofHours(1);
 
     private final GatedService slow = new GatedService();
+    private final AtomicInteger received = new AtomicInteger();
+    private volatile Duration maxWait;
     private RpcServer server;
     private ManagedChannel client;
 
@@ -44,7 +52,7 @@ class InboundMemoryLimiterTest {
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0),
                         ServerEnvironment.DEFAULT.withClock(new TimeSource(() -> 0, () -> 0)),
-                        List.of(slow),
+                        List.of(() -> ServerInterceptors.intercept(slow, new Delay())),
                         Duration.ofSeconds(10),
                         new EventLoops(),
                         KEEPALIVE,
@@ -77,6 +85,25 @@ class InboundMemoryLimiterTest {
         // A graceful shutdown would hang if a rejected call still had unsent data.
         client.shutdown();
         assertThat(client.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
+    }
+
+    @Test
+    void largeRequestsOfADelayedCallWaitAtTheClient() {
+        maxWait = Duration.ofHours(1);
+        List<Responses> calls = IntStream.range(0, 12).mapToObj(i -> call(LARGE)).toList();
+        await().until(() -> received.get() == CAPACITY);
+        call(SMALL);
+        await().until(() -> received.get() == CAPACITY + 1);
+
+        slow.gate.countDown();
+
+        assertThat(calls).allMatch(call -> call.end().isOk());
+    }
+
+    @Test
+    void pausedUploadIsRejectedAfterItsWait() {
+        maxWait = Duration.ZERO;
+        assertThat(fill(6)).filteredOn(Responses::isRetryable).hasSize(6 - CAPACITY);
     }
 
     @Test
@@ -121,6 +148,30 @@ class InboundMemoryLimiterTest {
 
     private static HealthCheckRequest request(int bytes) {
         return HealthCheckRequest.newBuilder().setService("x".repeat(bytes)).build();
+    }
+
+    /** Asks for the request only when it is complete, if the test has set a maximum wait. */
+    private final class Delay implements ServerInterceptor {
+        @Override
+        public <Q, R> ServerCall.Listener<Q> interceptCall(
+                ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+            if (maxWait == null) {
+                return next.startCall(call, headers);
+            }
+            InboundCall.current()
+                    .awaitRequest(
+                            maxWait.toNanos(),
+                            () -> {
+                                received.incrementAndGet();
+                                call.request(2);
+                            });
+            return next.startCall(
+                    new SimpleForwardingServerCall<>(call) {
+                        @Override
+                        public void request(int messages) {}
+                    },
+                    headers);
+        }
     }
 
     private static final class Responses implements StreamObserver<HealthCheckResponse> {

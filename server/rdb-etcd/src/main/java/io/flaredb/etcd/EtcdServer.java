@@ -6,6 +6,7 @@ import io.flaredb.etcd.gateway.JsonGateway;
 import io.flaredb.etcd.lock.EtcdElectionService;
 import io.flaredb.etcd.lock.EtcdLockService;
 import io.flaredb.etcd.lock.RecipeRunner;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.etcd.service.AutoCompactor;
@@ -40,6 +41,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -90,18 +92,25 @@ public final class EtcdServer implements AutoCloseable {
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), environment.accessControl().audit());
         List<BindableService> services =
-                List.of(
-                        kv,
-                        members,
-                        terminator.guard(new EtcdMaintenanceService(keySpace, binder, snapshots)),
-                        new EtcdAuthService(
-                                tls == null ? environment.accessControl() : AccessControl.DISABLED,
-                                keySpace,
-                                binder),
-                        terminator.guard(leases),
-                        new EtcdLockService(recipes),
-                        terminator.guard(new EtcdElectionService(recipes)),
-                        terminator.guard(new EtcdWatchService(watches)));
+                Stream.of(
+                                kv,
+                                members,
+                                terminator.guard(
+                                        new EtcdMaintenanceService(keySpace, binder, snapshots)),
+                                new EtcdAuthService(
+                                        tls == null
+                                                ? environment.accessControl()
+                                                : AccessControl.DISABLED,
+                                        keySpace,
+                                        binder),
+                                terminator.guard(leases),
+                                new EtcdLockService(recipes),
+                                terminator.guard(new EtcdElectionService(recipes)),
+                                terminator.guard(new EtcdWatchService(watches)))
+                        .map(service ->
+                                store.admission()
+                                        .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
+                        .toList();
         EtcdAuthenticator authenticator = new EtcdAuthenticator(environment.accessControl());
         server =
                 new SecondaryPort(

@@ -16,6 +16,7 @@ import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.peer.PeerMonitor;
 import io.flaredb.rpc.tunnel.TunnelService;
+import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.checkpoint.CheckpointFile;
 import io.flaredb.server.checkpoint.CheckpointService;
@@ -63,6 +64,7 @@ public final class StoreServer implements AutoCloseable {
     private final AtomicBoolean failed = new AtomicBoolean();
     private final StoreNode node;
     private final KvService kvService;
+    private final AdmissionControl admission;
     private final WatchService watchService;
     private final RpcServer server;
     private final ServerAddress address;
@@ -113,7 +115,10 @@ public final class StoreServer implements AutoCloseable {
         loops = new EventLoops();
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
-        services.add(checkingTargetHost(kvService, requested.advertised()));
+        admission = new AdmissionControl(loops, options.environment());
+        services.add(
+                checkingTargetHost(
+                        admission.guard(kvService, KvService.OVERLOADED), requested.advertised()));
         watchService = new WatchService(node.watches());
         services.add(checkingTargetHost(watchService, requested.advertised()));
         peers =
@@ -135,6 +140,7 @@ public final class StoreServer implements AutoCloseable {
                             StoreNode.STOP_GRACE,
                             loops);
         } catch (RuntimeException e) {
+            admission.close();
             peers.close();
             node.close();
             throw e;
@@ -506,6 +512,11 @@ public final class StoreServer implements AutoCloseable {
         return kvService.responseBudget();
     }
 
+    /** Returns the admission control, which other ports of the process share. */
+    public AdmissionControl admission() {
+        return admission;
+    }
+
     public StoreOptions options() {
         return options;
     }
@@ -546,6 +557,7 @@ public final class StoreServer implements AutoCloseable {
         checkpoints.close();
         node.close();
         server.close();
+        admission.close();
         pd.close();
     }
 }

@@ -7,6 +7,7 @@ import io.grpc.MethodDescriptor.MethodType;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Charges one gRPC call and its request messages to their pools.
@@ -20,7 +21,10 @@ import io.grpc.netty.shaded.io.netty.channel.Channel;
  *
  * <p>Confined to the connection's event loop, except for {@link #onFinished}.
  */
-final class CallMemory {
+final class CallMemory implements InboundCall {
+    /** How much of a request a client may send before memory has been reserved for it. */
+    static final int INITIAL_WINDOW_BYTES = 65_535;
+
     /** A message of up to this size counts only if it has to wait, which avoids the pool's lock. */
     static final int SMALL_BYTES = 4 << 10;
 
@@ -41,7 +45,9 @@ final class CallMemory {
     record Limits(
             FairMemoryPool calls,
             FairMemoryPool messages,
+            FairMemoryPool pausedUploads,
             int maxMessageBytes,
+            int streamWindowBytes,
             boolean isAnonymous) {
         Status tooManyCalls() {
             return overloaded(calls, "open calls");
@@ -56,15 +62,27 @@ final class CallMemory {
         }
     }
 
-    /** Fails the call, and frees its buffers. */
-    @FunctionalInterface
-    interface Terminator {
+    /** The HTTP/2 stream of the call. */
+    interface Transport {
+        /** Fails the call, and frees its buffers. */
         void fail(Status status, boolean mayRetry);
+
+        void growWindow(int bytes);
+
+        /**
+         * Calls {@link CallMemory#pollUpload} periodically until the upload resumes or the call
+         * ends.
+         */
+        void pollUpload();
+
+        boolean hasPausedUploads();
     }
 
+    private final CallerIdentity caller;
+    private final Channel channel;
     private final MethodType type;
     private final Limits limits;
-    private final Terminator terminator;
+    private final Transport transport;
     private final Reservation call;
     private final Reservation messages;
 
@@ -76,6 +94,16 @@ final class CallMemory {
     /** Whether the single request of the call has been passed to its handler. */
     private boolean isExecuted;
 
+    private boolean isSuspended;
+    private @Nullable Runnable onReceived;
+    private long maxPauseNanos;
+    private long pausedNanos;
+
+    /** Counts the start of a request while its remainder waits at the client. */
+    private @Nullable Reservation pausedUpload;
+
+    private boolean hasGrownWindow;
+    private long deliveredBytes;
     private long callBytes;
     private int prefixPosition;
     private long messageBytes;
@@ -89,10 +117,12 @@ final class CallMemory {
             Channel channel,
             MethodType type,
             Limits limits,
-            Terminator terminator) {
+            Transport transport) {
+        this.caller = caller;
+        this.channel = channel;
         this.type = type;
         this.limits = limits;
-        this.terminator = terminator;
+        this.transport = transport;
         this.call =
                 limits.calls().newReservation(caller, channel, () -> fail(limits.tooManyCalls()));
         this.messages =
@@ -118,7 +148,7 @@ final class CallMemory {
     /** Counts a frame before gRPC receives it. Returns false if that has failed the call. */
     boolean beforeFrame(ByteBuf data, boolean isLast) {
         if (!readPrefixes(data)) {
-            terminator.fail(
+            transport.fail(
                     limits.isAnonymous()
                             ? InboundMemoryLimiter.ANONYMOUS_REQUEST_TOO_LARGE
                             : Status.RESOURCE_EXHAUSTED.withDescription(
@@ -127,11 +157,104 @@ final class CallMemory {
                     false);
             return false;
         }
-        if (heldBytes > SMALL_BYTES && !tryReserveMessages()) {
+        if (heldBytes > SMALL_BYTES && !tryReserveOrPause(isLast)) {
             fail(tooManyMessages());
             return false;
         }
         return !isLast || !type.clientSendsOneMessage() || isFinished || tryExecute();
+    }
+
+    private boolean tryReserveOrPause(boolean isLast) {
+        if (pausedUpload != null) {
+            return !isLast;
+        }
+        if (hasGrownWindow || heldBytes <= INITIAL_WINDOW_BYTES || !type.clientSendsOneMessage()) {
+            return tryReserveMessages();
+        }
+        boolean mayPause = onReceived != null && !isLast;
+        if (!(mayPause && transport.hasPausedUploads() && heldBytes > LARGE_BYTES)
+                && tryStartUpload(mayPause)) {
+            return true;
+        }
+        return mayPause && tryPauseUpload();
+    }
+
+    private boolean tryStartUpload(boolean canWait) {
+        isCounted = true;
+        if (!messages.tryResize(heldBytes, messageLimit(), canWait)) {
+            return false;
+        }
+        reservedBytes = heldBytes;
+        hasGrownWindow = true;
+        transport.growWindow((int) heldBytes);
+        return true;
+    }
+
+    private boolean tryPauseUpload() {
+        isCounted = true;
+        pausedUpload =
+                limits.pausedUploads()
+                        .newReservation(caller, channel, () -> fail(tooManyMessages()));
+        if (!pausedUpload.tryResize(INITIAL_WINDOW_BYTES)) {
+            return false;
+        }
+        pausedNanos = System.nanoTime();
+        transport.pollUpload();
+        return true;
+    }
+
+    /**
+     * Resumes a paused upload if there is memory for it, or rejects it if it has waited too long.
+     * Returns whether it has resumed.
+     */
+    boolean pollUpload(boolean isFirst) {
+        long waitedNanos = System.nanoTime() - pausedNanos;
+        if (waitedNanos > maxPauseNanos) {
+            fail(tooManyMessages());
+        } else if (isFirst && tryStartUpload(waitedNanos < maxPauseNanos / 2)) {
+            endPause();
+            return true;
+        }
+        return false;
+    }
+
+    private void endPause() {
+        if (pausedUpload != null) {
+            pausedUpload.close();
+            pausedUpload = null;
+        }
+    }
+
+    @Override
+    public void awaitRequest(long maxWaitNanos, Runnable onReceived) {
+        this.maxPauseNanos = maxWaitNanos;
+        this.onReceived = onReceived;
+    }
+
+    @Override
+    public long messageBytes() {
+        return type.clientSendsOneMessage() ? messageBytes : deliveredBytes;
+    }
+
+    @Override
+    public void suspend() {
+        isSuspended = true;
+        if (callBytes > 0) {
+            call.unpin();
+        }
+        if (reservedBytes > 0 && !hasGrownWindow) { // other large requests can wait for the memory
+            messages.unpin();
+        }
+    }
+
+    @Override
+    public boolean tryResume() {
+        isSuspended = !tryPin();
+        return !isSuspended;
+    }
+
+    private boolean tryPin() {
+        return !isCounted || (call.tryPin() && messages.tryPin());
     }
 
     private boolean tryExecute() {
@@ -145,21 +268,22 @@ final class CallMemory {
             fragmentBytes = 0;
         }
         // This fails only after an eviction, which is about to fail the call.
-        isExecuted =
-                tryReserveMessages()
-                        && (!isCounted
-                                || type != MethodType.UNARY
-                                || (call.tryPin() && messages.tryPin()));
+        isExecuted = tryReserveMessages() && (type != MethodType.UNARY || tryPin());
         return isExecuted;
     }
 
     /** Counts what gRPC has retained of a frame. */
     void afterFrame(int frameBytes) {
+        if (isExecuted && onReceived != null) {
+            onReceived.run();
+        }
         if (heldBytes == 0 || isExecuted) {
             return;
         }
         fragmentBytes += FRAGMENT_BYTES;
-        if (!tryReserveMessages()) {
+        if (pausedUpload != null
+                ? !pausedUpload.tryResize(Math.max(INITIAL_WINDOW_BYTES, fragmentBytes))
+                : !tryReserveMessages()) {
             fail(tooManyMessages());
         } else {
             messages.onReceived(frameBytes);
@@ -195,6 +319,7 @@ final class CallMemory {
         if (type.clientSendsOneMessage()) {
             return;
         }
+        deliveredBytes = wireBytes;
         heldBytes -= PREFIX_BYTES + wireBytes;
         fragmentBytes = 0;
         // A frame with many small messages takes the pool's lock only once.
@@ -240,10 +365,10 @@ final class CallMemory {
 
     private void fail(Status status) {
         // RESOURCE_EXHAUSTED would claim that the request had no effect.
-        if (isExecuted && type == MethodType.UNARY) {
-            terminator.fail(Status.CANCELLED.withDescription(status.getDescription()), false);
+        if (isExecuted && !isSuspended && type == MethodType.UNARY) {
+            transport.fail(Status.CANCELLED.withDescription(status.getDescription()), false);
         } else { // earlier requests of a stream may have been applied
-            terminator.fail(status, type.clientSendsOneMessage());
+            transport.fail(status, type.clientSendsOneMessage());
         }
     }
 
@@ -257,12 +382,14 @@ final class CallMemory {
     }
 
     void releaseMessages() {
+        endPause();
         if (isCounted) {
             messages.close();
         }
     }
 
     void release() {
+        endPause();
         if (isCounted) {
             call.close();
             messages.close();

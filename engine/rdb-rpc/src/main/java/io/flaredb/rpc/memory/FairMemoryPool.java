@@ -139,6 +139,13 @@ public final class FairMemoryPool {
 
         /** Uses another limit for the pool. The only reservation of a pool may have any size. */
         public boolean tryResize(long newBytes, long limitBytes) {
+            return tryResize(newBytes, limitBytes, false);
+        }
+
+        /**
+         * A caller that can wait evicts a reservation of its own owner only if that has stalled.
+         */
+        boolean tryResize(long newBytes, long limitBytes, boolean canWait) {
             synchronized (FairMemoryPool.this) {
                 if (closed) {
                     return false;
@@ -146,7 +153,7 @@ public final class FairMemoryPool {
                 long oldBytes = bytes;
                 setBytes(newBytes);
                 while (newBytes > oldBytes && all.bytes > Math.max(limitBytes, newBytes)) {
-                    Reservation victim = findVictim();
+                    Reservation victim = findVictim(canWait);
                     if (victim == null) {
                         setBytes(oldBytes);
                         return false;
@@ -160,10 +167,10 @@ public final class FairMemoryPool {
             }
         }
 
-        private @Nullable Reservation findVictim() {
+        private @Nullable Reservation findVictim(boolean canWait) {
             Share own = all.addToPart(owner, 0);
             Reservation victim = all.victimAbove(own.bytes);
-            if (victim == null) {
+            if (victim == null && !canWait) {
                 victim = own.victimAbove(own.addToPart(connection, 0).bytes);
             }
             if (victim != null || own.transfers.isEmpty()) {

@@ -29,9 +29,12 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -52,6 +55,10 @@ final class Http2Guard {
     /** A connection can always have a few calls, such as Raft streams and lease renewals. */
     private static final int UNCOUNTED_CALLS = 4;
 
+    /** Only the windows of the streams limit memory, because gRPC refills this one immediately. */
+    private static final int CONNECTION_WINDOW_BYTES = 16 << 20;
+
+    private static final long UPLOAD_POLL_MILLIS = 20;
     private static final byte UNCOMPRESSED = 0;
     private static final PercentEscaper MESSAGE_ESCAPER =
             new PercentEscaper(" .,:;-_'\"()/", false);
@@ -70,6 +77,8 @@ final class Http2Guard {
     private CallerIdentity lastCaller = CallerIdentity.ANONYMOUS;
     private @Nullable TrackedStream starting;
     private int admittedCalls;
+    private final Set<TrackedStream> pausedUploads = new LinkedHashSet<>();
+    private boolean isPollScheduled;
 
     Http2Guard(
             ChannelHandlerContext context,
@@ -85,6 +94,7 @@ final class Http2Guard {
         grpc = http2.decoder().frameListener();
         http2.decoder().frameListener(new FrameObserver());
         http2.connection().addListener(new StreamLifecycle());
+        growWindow(http2.connection().connectionStream(), CONNECTION_WINDOW_BYTES);
         context.pipeline()
                 .addAfter(
                         context.name(), null, new UnsentDataLimiter(unsentPool, () -> lastCaller));
@@ -102,12 +112,45 @@ final class Http2Guard {
         }
         admittedCalls++;
         tracked.memory = memory;
+        if (!type.clientSendsOneMessage()) {
+            tracked.growWindow(limits.streamWindowBytes());
+        }
         return memory;
     }
 
     /** Returns the writer for the call that gRPC is starting. */
     ResponseWriter startingResponse() {
         return Objects.requireNonNull(starting);
+    }
+
+    private void growWindow(Http2Stream stream, int bytes) {
+        try {
+            http2.decoder().flowController().incrementWindowSize(stream, bytes);
+        } catch (Http2Exception e) {
+            abort();
+        }
+    }
+
+    private void schedulePoll() {
+        if (!isPollScheduled && !pausedUploads.isEmpty()) {
+            isPollScheduled = true;
+            context.executor()
+                    .schedule(this::pollUploads, UPLOAD_POLL_MILLIS, TimeUnit.MILLISECONDS);
+        }
+    }
+
+    /** Only the oldest upload of each connection competes for memory. */
+    private void pollUploads() {
+        isPollScheduled = false;
+        boolean isFirst = true;
+        for (TrackedStream paused : List.copyOf(pausedUploads)) {
+            isFirst = paused.memory == null || paused.memory.pollUpload(isFirst);
+            if (isFirst) {
+                pausedUploads.remove(paused);
+            }
+        }
+        http2.flush(context);
+        schedulePoll();
     }
 
     private void abort() {
@@ -152,7 +195,7 @@ final class Http2Guard {
         }
     }
 
-    private final class TrackedStream implements CallMemory.Terminator, ResponseWriter {
+    private final class TrackedStream implements CallMemory.Transport, ResponseWriter {
         final Http2Stream stream;
         final int bytes;
         @Nullable CallMemory memory;
@@ -166,6 +209,22 @@ final class Http2Guard {
                 total += HEADER_BYTES + header.getKey().length() + header.getValue().length();
             }
             bytes = total;
+        }
+
+        @Override
+        public void growWindow(int bytes) {
+            Http2Guard.this.growWindow(stream, bytes);
+        }
+
+        @Override
+        public void pollUpload() {
+            pausedUploads.add(this);
+            schedulePoll();
+        }
+
+        @Override
+        public boolean hasPausedUploads() {
+            return !pausedUploads.isEmpty();
         }
 
         void chargeRejection() {
@@ -344,6 +403,9 @@ final class Http2Guard {
             TrackedStream tracked = stream.getProperty(key);
             if (tracked == null) {
                 return;
+            }
+            if (!pausedUploads.isEmpty()) {
+                pausedUploads.remove(tracked);
             }
             if (!context.channel().isActive() || (tracked.memory != null && !tracked.isCancelled)) {
                 tracked.release();

@@ -7,7 +7,6 @@ import io.grpc.Context;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
-import io.grpc.ServerBuilder;
 import io.grpc.ServerCall;
 import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
@@ -15,6 +14,7 @@ import io.grpc.ServerStreamTracer;
 import io.grpc.ServerTransportFilter;
 import io.grpc.ServiceDescriptor;
 import io.grpc.Status;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2ConnectionHandler;
 import java.util.Objects;
@@ -45,6 +45,10 @@ public final class InboundMemoryLimiter {
     /** The approximate heap size of a decoded field or list element, without its content. */
     private static final int DECODED_FIELD_BYTES = 48;
 
+    // The smallest and largest windows that gRPC would choose.
+    private static final int CLIENT_STREAM_WINDOW_BYTES = 1 << 20;
+    private static final int PEER_STREAM_WINDOW_BYTES = 8 << 20;
+
     private static final Attributes.Key<Http2Guard> GUARD = Attributes.Key.create("http2-guard");
     private static final Context.Key<MessageTracer> TRACER = Context.key("message-tracer");
 
@@ -53,6 +57,7 @@ public final class InboundMemoryLimiter {
     private final FairMemoryPool clientMessages;
     private final FairMemoryPool peerMessages;
     private final FairMemoryPool unsentData;
+    private final FairMemoryPool pausedUploads;
 
     /** Replaces the pools for calls and messages for callers without credentials. */
     private final FairMemoryPool anonymous;
@@ -75,6 +80,7 @@ public final class InboundMemoryLimiter {
         this.clientMessages = new FairMemoryPool(clientBytes, nanoClock);
         this.peerMessages = new FairMemoryPool(HeapBudget.PEER_MESSAGES.bytes(), nanoClock);
         this.unsentData = new FairMemoryPool(6 * clientBytes, nanoClock);
+        this.pausedUploads = new FairMemoryPool(clientBytes, nanoClock);
         this.anonymous = new FairMemoryPool(clientBytes / 4, nanoClock);
         this.maxMessageBytes = maxMessageBytes;
         this.authenticates = authenticates;
@@ -86,7 +92,8 @@ public final class InboundMemoryLimiter {
      *
      * @param channels returns the channel of a transport, or null if it is closed
      */
-    public void install(ServerBuilder<?> port, Function<Attributes, @Nullable Channel> channels) {
+    public void install(NettyServerBuilder port, Function<Attributes, @Nullable Channel> channels) {
+        port.flowControlWindow(CallMemory.INITIAL_WINDOW_BYTES);
         port.addTransportFilter(
                 new ServerTransportFilter() {
                     @Override
@@ -143,19 +150,23 @@ public final class InboundMemoryLimiter {
         return Objects.requireNonNull(TRACER.get().response);
     }
 
-    private static @Nullable CallMemory currentCall() {
+    static @Nullable CallMemory currentCall() {
         MessageTracer tracer = TRACER.get();
         return tracer == null ? null : tracer.memory;
     }
 
     private CallMemory.Limits limitsOf(CallerIdentity caller, MethodDescriptor<?, ?> method) {
         if (authenticates && caller.kind() == CallerIdentity.Kind.ANONYMOUS) {
-            return new CallMemory.Limits(anonymous, anonymous, MAX_ANONYMOUS_REQUEST_BYTES, true);
+            return new CallMemory.Limits(
+                    anonymous, anonymous, anonymous, MAX_ANONYMOUS_REQUEST_BYTES, 0, true);
         }
+        boolean isPeer = peerMethods.contains(method.getFullMethodName());
         return new CallMemory.Limits(
                 openCalls,
-                peerMethods.contains(method.getFullMethodName()) ? peerMessages : clientMessages,
+                isPeer ? peerMessages : clientMessages,
+                pausedUploads,
                 maxMessageBytes,
+                isPeer ? PEER_STREAM_WINDOW_BYTES : CLIENT_STREAM_WINDOW_BYTES,
                 false);
     }
 

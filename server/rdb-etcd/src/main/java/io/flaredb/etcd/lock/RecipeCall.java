@@ -18,6 +18,7 @@ import io.flaredb.etcd.service.KvResponse;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;
 import io.grpc.Status;
@@ -48,6 +49,7 @@ final class RecipeCall {
     private final RequestContext context;
     private final RequestContext readContext;
     private final RecipeMemory memory;
+    private final Runnable releaseAdmission = AdmissionControl.earlyRelease();
     private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
     private volatile @Nullable Thread waiter;
     private int requestBytes;
@@ -156,6 +158,7 @@ final class RecipeCall {
     }
 
     RecipeWatch watch(WatchCreateRequest.Builder request) {
+        releaseAdmission.run();
         return new RecipeWatch(this, sink -> watches.open(context.caller(), sink), request.build());
     }
 

@@ -8,6 +8,7 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.net.connect.PdLocator;
+import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
@@ -30,7 +31,6 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.rpc.RpcChannel;
 import io.grpc.ChannelCredentials;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -71,8 +71,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
      * @param endpoints the addresses of one or more nodes or PD members
      */
     public GrpcPdClient(List<HostAndPort> endpoints, ChannelCredentials credentials) {
-        this.channel =
-                ClusterClient.connectToPd(endpoints, credentials, RpcChannel.STORE_USER_AGENT);
+        this.channel = ClusterClient.connectToPd(endpoints, credentials, UserAgents.STORE);
         this.locator = channel.locator();
     }
 

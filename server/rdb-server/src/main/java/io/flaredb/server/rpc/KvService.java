@@ -2,13 +2,16 @@ package io.flaredb.server.rpc;
 
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
+import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
+import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.KvHandler;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
+import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
@@ -20,6 +23,11 @@ import java.util.concurrent.ConcurrentHashMap;
  * the request handler. Thread-safe.
  */
 public final class KvService implements BindableService {
+    /** The status of a call that was not admitted in time. */
+    public static final Status OVERLOADED =
+            Status.RESOURCE_EXHAUSTED.withDescription(
+                    "the request had no effect: the store is overloaded; retry later");
+
     private final KvHandler handler;
     private final EventLoops loops;
     private final ResponseMemoryBudget responseBudget;
@@ -63,8 +71,15 @@ public final class KvService implements BindableService {
                                     loops.current(),
                                     responseBudget,
                                     method.context(request).getOnBehalfOf());
+                    if (mayWaitForAnotherClient(request)) {
+                        AdmissionControl.earlyRelease().run();
+                    }
                     handler.execute(method, request, call, call);
                 }));
+    }
+
+    static boolean mayWaitForAnotherClient(Object request) {
+        return request instanceof CasGetRequest get && get.hasReservation();
     }
 
     private StreamObserver<BatchCommandsRequest> openStream(

@@ -6,8 +6,13 @@ import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CommandError;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.AdmissionControl;
+import io.flaredb.server.admission.AdmissionQueue;
+import io.flaredb.server.admission.AdmissionQueue.Ticket;
 import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -33,12 +38,16 @@ import org.jspecify.annotations.Nullable;
  * dispatches the commands. Responses may be queued from any thread, and the event loop sends all
  * that are ready in one message.
  *
- * <p>The stream applies backpressure: it requests the next message only while fewer than {@value
- * #MAX_IN_FLIGHT} commands are in flight and its unsent responses are within their limit. Unsent
- * responses also count against the store's budget until they are sent or the stream closes.
+ * <p>The stream applies backpressure: it requests the next message only after {@link
+ * AdmissionControl} has decided on the previous one, and while its unsent responses are within
+ * their limit. Unsent responses also count against the store's budget until they are sent or the
+ * stream closes.
  */
 final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>, RequestContext {
-    /** Enough to saturate a region. More in-flight commands would only add latency. */
+    private static final RegionError OVERLOADED =
+            RegionErrors.serverIsBusy(Duration.ofMillis(100), "it is overloaded").error();
+
+    /** Bounds the small responses of a client that does not read them. */
     private static final int MAX_IN_FLIGHT = 2_048;
 
     private static final int MAX_COMMANDS_PER_MESSAGE = 1_024;
@@ -50,6 +59,10 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     /** Reached only if the client or the network is slow. */
     private static final long MAX_UNSENT_BYTES = 32L << 20;
 
+    /** The ticket is null if the command holds no capacity. */
+    private record QueuedResponse(BatchResponse message, @Nullable Ticket ticket) {}
+
+    private final AdmissionControl.@Nullable Entrance entrance = AdmissionControl.entrance();
     private final KvHandler handler;
     private final ServerCallStreamObserver<BatchCommandsResponse> call;
     private final Executor loop;
@@ -64,7 +77,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private final Runnable requestNextMessage = this::requestNextMessage;
     private final Executor onLoop = this::runOnLoop;
 
-    private final Queue<BatchResponse> responses = new ConcurrentLinkedQueue<>();
+    private final Queue<QueuedResponse> responses = new ConcurrentLinkedQueue<>();
     private final AtomicLong unsentBytes = new AtomicLong();
     private final AtomicBoolean flushScheduled = new AtomicBoolean();
     private volatile boolean closed; // written only by the event loop
@@ -73,6 +86,8 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private int inFlight; // commands whose response has not been passed to gRPC
     private long bufferedByGrpcBytes; // passed to gRPC, but still counted as unsent
     private boolean messageRequested;
+    private final SenderClock senderClock = new SenderClock();
+    private @Nullable Ticket waiting;
     private boolean shuttingDown;
 
     /**
@@ -151,33 +166,109 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
             return;
         }
         inFlight += count;
-        for (int i = 0; i < count; i++) {
-            BatchCommand command = message.getCommands(i);
-            KvMethod<?, ?> method = KvMethod.of(command);
-            if (method == null) { // possibly from a newer client
-                sendError(
-                        command.getId(),
-                        CommandError.newBuilder()
-                                .setCode(Status.Code.UNIMPLEMENTED.value())
-                                .setMessage("the command has no request that this store supports")
-                                .build());
-            } else {
-                dispatch(method, command);
-            }
+        if (entrance == null || count == 0) {
+            message.getCommandsList().forEach(command -> dispatch(command, null, false));
+        } else {
+            admit(message, entrance);
         }
         // Deferred so that ready responses are sent first and the client can process them
         // meanwhile.
         schedule(requestNextMessage);
     }
 
-    private <Q, R> void dispatch(KvMethod<Q, R> method, BatchCommand command) {
-        KvMethod.Batching<Q, R> batching = Objects.requireNonNull(method.batching());
-        var responder = new StreamResponder<>(this, command.getId(), batching);
-        RequestFailure denial = handler.findDenial(method, caller);
-        if (denial == null) {
-            handler.execute(method, batching.unwrapRequest(command), this, responder);
+    private void admit(BatchCommandsRequest message, AdmissionControl.Entrance entrance) {
+        long now = entrance.nanoTime();
+        long arrivalNanos = senderClock.arrivalNanos(message.getSentMs(), now);
+        long timeoutNanos = 0;
+        for (BatchCommand command : message.getCommandsList()) {
+            timeoutNanos = Math.max(timeoutNanos, timeoutNanosOf(command));
+        }
+        if (now - arrivalNanos > AdmissionQueue.maxWaitNanos(timeoutNanos)) {
+            dispatchInTime(message, entrance, null, 0, 0);
+            return;
+        }
+        Ticket ticket =
+                entrance.newTicket(
+                        message.getCommandsCount(),
+                        timeoutNanos - (now - arrivalNanos),
+                        isAdmitted -> {
+                            Ticket decided = waiting;
+                            waiting = null;
+                            if (!closed) {
+                                senderClock.onWaited(entrance.nanoTime());
+                                dispatchInTime(
+                                        message,
+                                        entrance,
+                                        isAdmitted ? decided : null,
+                                        now - arrivalNanos,
+                                        entrance.nanoTime() - now);
+                                requestNextMessage();
+                            }
+                        });
+        if (ticket.tryStart()) {
+            dispatchInTime(message, entrance, ticket, now - arrivalNanos, 0);
         } else {
+            waiting = ticket;
+        }
+    }
+
+    private static long timeoutNanosOf(BatchCommand command) {
+        return command.getTimeoutMs() <= 0
+                ? Long.MAX_VALUE
+                : TimeUnit.MILLISECONDS.toNanos(command.getTimeoutMs());
+    }
+
+    /** Rejects the commands that have too little time left, or all if there is no ticket. */
+    private void dispatchInTime(
+            BatchCommandsRequest message,
+            AdmissionControl.Entrance entrance,
+            @Nullable Ticket ticket,
+            long bufferedNanos,
+            long queuedNanos) {
+        for (BatchCommand command : message.getCommandsList()) {
+            boolean isLate =
+                    ticket == null
+                            || queuedNanos
+                                    > AdmissionQueue.maxWaitNanos(
+                                            timeoutNanosOf(command) - bufferedNanos);
+            if (isLate) {
+                entrance.countRejection();
+            }
+            if (ticket != null && KvService.mayWaitForAnotherClient(command.getCasGet())) {
+                ticket.complete(1);
+                dispatch(command, null, isLate);
+            } else {
+                dispatch(command, ticket, isLate);
+            }
+        }
+    }
+
+    private void dispatch(BatchCommand command, @Nullable Ticket ticket, boolean isLate) {
+        KvMethod<?, ?> method = KvMethod.of(command);
+        if (method == null) { // possibly from a newer client
+            sendError(
+                    command.getId(),
+                    CommandError.newBuilder()
+                            .setCode(Status.Code.UNIMPLEMENTED.value())
+                            .setMessage("the command has no request that this store supports")
+                            .build(),
+                    ticket);
+        } else {
+            dispatch(method, command, ticket, isLate);
+        }
+    }
+
+    private <Q, R> void dispatch(
+            KvMethod<Q, R> method, BatchCommand command, @Nullable Ticket ticket, boolean isLate) {
+        KvMethod.Batching<Q, R> batching = Objects.requireNonNull(method.batching());
+        var responder = new StreamResponder<>(this, command.getId(), batching, ticket);
+        RequestFailure denial = handler.findDenial(method, caller);
+        if (denial != null) {
             responder.fail(denial);
+        } else if (isLate) {
+            responder.respond(method.errorResponse(OVERLOADED));
+        } else {
+            handler.execute(method, batching.unwrapRequest(command), this, responder);
         }
     }
 
@@ -194,19 +285,19 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     /** Queues a response. May be called from any thread. */
-    void send(BatchResponse response) {
+    void send(BatchResponse response, @Nullable Ticket ticket) {
         int sizeBytes = response.getSerializedSize();
         unsentBytes.addAndGet(sizeBytes);
         storeBudget.reserve(sizeBytes);
-        responses.add(response);
+        responses.add(new QueuedResponse(response, ticket));
         if (!flushScheduled.get() && flushScheduled.compareAndSet(false, true)) {
             schedule(flush);
         }
     }
 
     /** Queues an error for one command. May be called from any thread. */
-    void sendError(long commandId, CommandError error) {
-        send(BatchResponse.newBuilder().setId(commandId).setError(error).build());
+    void sendError(long commandId, CommandError error, @Nullable Ticket ticket) {
+        send(BatchResponse.newBuilder().setId(commandId).setError(error).build(), ticket);
     }
 
     /**
@@ -219,6 +310,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     private void requestNextMessage() {
         if (!messageRequested
+                && waiting == null
                 && !shuttingDown
                 && !closed
                 && inFlight < MAX_IN_FLIGHT
@@ -267,21 +359,38 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private BatchCommandsResponse nextMessage() {
         BatchCommandsResponse.Builder message = BatchCommandsResponse.newBuilder();
         int sizeBytes = 0;
+        Ticket ticket = null;
+        int ofTicket = 0; // adjacent responses share one call, which takes a lock
+
         while (message.getResponsesCount() < MAX_RESPONSES_PER_MESSAGE) {
             // Only this thread polls while the stream is open.
-            BatchResponse next = responses.peek();
+            QueuedResponse next = responses.peek();
             if (next == null
                     || (sizeBytes > 0
-                            && sizeBytes + next.getSerializedSize() > MAX_MESSAGE_BYTES)) {
+                            && sizeBytes + next.message().getSerializedSize()
+                                    > MAX_MESSAGE_BYTES)) {
                 break;
             }
             responses.poll();
-            message.addResponses(next);
-            sizeBytes += next.getSerializedSize();
+            message.addResponses(next.message());
+            if (!Objects.equals(next.ticket(), ticket)) {
+                complete(ticket, ofTicket);
+                ticket = next.ticket();
+                ofTicket = 0;
+            }
+            ofTicket++;
+            sizeBytes += next.message().getSerializedSize();
         }
+        complete(ticket, ofTicket);
         inFlight -= message.getResponsesCount();
         bufferedByGrpcBytes += sizeBytes;
         return message.build();
+    }
+
+    private static void complete(@Nullable Ticket ticket, int commands) {
+        if (ticket != null) {
+            ticket.complete(commands);
+        }
     }
 
     /** While the call is not ready, gRPC still holds the responses in memory. */
@@ -302,8 +411,9 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     private void discardResponses() {
-        for (BatchResponse next = responses.poll(); next != null; next = responses.poll()) {
-            release(next.getSerializedSize());
+        for (QueuedResponse next = responses.poll(); next != null; next = responses.poll()) {
+            complete(next.ticket(), 1);
+            release(next.message().getSerializedSize());
         }
     }
 
@@ -327,6 +437,9 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     private void markClosed() {
         closed = true;
+        if (waiting != null) {
+            waiting.cancel();
+        }
         onClose.accept(this);
     }
 }

@@ -12,6 +12,7 @@ import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadLimits;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
@@ -52,7 +53,10 @@ final class GrpcStoreFixture implements AutoCloseable {
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
                         options.environment(),
-                        List.of(service, new WatchService(node.watches())),
+                        List.of(
+                                new AdmissionControl(loops, options.environment())
+                                        .guard(service, KvService.OVERLOADED),
+                                new WatchService(node.watches())),
                         Duration.ofSeconds(5),
                         loops);
         channel =

@@ -15,6 +15,7 @@ import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.KvMethod;
@@ -45,7 +46,7 @@ public interface ClusterClient extends AutoCloseable {
                 new RemoteBackend(
                         Joiner.on(",").join(endpoints),
                         /* endpointsOnly= */ false,
-                        new ClientIdentity(credentials, null),
+                        new ClientIdentity(credentials, null, UserAgents.STORE),
                         ClientMetrics.NONE,
                         ClientThreads.unshared(),
                         timer),

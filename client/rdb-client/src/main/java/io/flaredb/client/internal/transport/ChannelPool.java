@@ -4,6 +4,7 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
 import io.flaredb.net.connect.PeerMarker;
+import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
@@ -91,6 +92,7 @@ public final class ChannelPool implements AutoCloseable {
     private final Duration idleTimeout;
     private volatile @Nullable RelaySelector routes; // null if all connections are direct
     private volatile boolean isForHeartbeats;
+    private volatile boolean isForCoordination;
     private volatile boolean closed;
 
     private record Connection(
@@ -165,6 +167,15 @@ public final class ChannelPool implements AutoCloseable {
     public static ChannelPool forHeartbeats(ClientIdentity identity) {
         ChannelPool pool = new ChannelPool(identity, IDLE_TIMEOUT, 1);
         pool.isForHeartbeats = true;
+        return pool;
+    }
+
+    /**
+     * Creates a pool whose requests do not wait behind other requests of clients at a busy store.
+     */
+    static ChannelPool forCoordination(ClientIdentity identity, MonitoredLoops loops) {
+        ChannelPool pool = new ChannelPool(identity, loops);
+        pool.isForCoordination = true;
         return pool;
     }
 
@@ -284,7 +295,10 @@ public final class ChannelPool implements AutoCloseable {
             resolver.install(builder);
         }
         builder.eventLoopGroup(loop)
-                .userAgent(identity.userAgent())
+                .userAgent(
+                        isForCoordination && identity.userAgent() == null
+                                ? UserAgents.COORDINATION
+                                : identity.userAgent())
                 .channelFactory(() -> {
                     Channel socket =
                             relay == null

@@ -80,7 +80,7 @@ public final class ClientThreads implements AutoCloseable {
     }
 
     public ChannelPool newCoordinationPool(ClientIdentity identity) {
-        return new ChannelPool(identity, group.coordination);
+        return ChannelPool.forCoordination(identity, group.coordination);
     }
 
     public ChannelPool newProbePool(ClientIdentity identity) {

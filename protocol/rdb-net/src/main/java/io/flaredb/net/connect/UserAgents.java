@@ -1,0 +1,23 @@
+package io.flaredb.net.connect;
+
+import io.grpc.Metadata;
+import java.util.Objects;
+
+/** The prefixes of the user agents that tell a server the purpose of a connection. */
+public final class UserAgents {
+    /** A connection of another server. With TLS, it also needs a node certificate. */
+    public static final String STORE = "flaredb-store";
+
+    /** A client's connection for leases and locks. */
+    public static final String COORDINATION = "flaredb-coordination";
+
+    private static final Metadata.Key<String> HEADER =
+            Metadata.Key.of("user-agent", Metadata.ASCII_STRING_MARSHALLER);
+
+    private UserAgents() {}
+
+    /** Returns the user agent of a call, or an empty string. */
+    public static String of(Metadata headers) {
+        return Objects.requireNonNullElse(headers.get(HEADER), "");
+    }
+}

@@ -1,0 +1,284 @@
+package io.flaredb.server.admission;
+
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.net.connect.UserAgents;
+import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.rpc.EventLoops;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.InboundCall;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.grpc.BindableService;
+import io.grpc.Context;
+import io.grpc.Contexts;
+import io.grpc.Deadline;
+import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import io.grpc.Grpc;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.ServerInterceptors;
+import io.grpc.Status;
+import io.micrometer.core.instrument.Counter;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Makes the requests of clients wait at a store's ports while the cluster is busy. Thread-safe.
+ *
+ * <p>Each method has its own {@link AdmissionQueue}, so a flood of puts delays no lease renewal.
+ * Large requests, and the connections for leases and locks, have separate queues too. A request of
+ * another store does not wait: it has been admitted there, and two stores could otherwise wait for
+ * each other.
+ */
+public final class AdmissionControl implements AutoCloseable {
+    /** About 120 small requests. */
+    private static final long MIN_BYTES = 256 << 10;
+
+    private static final long MIN_LARGE_BYTES = 4 << 20;
+    private static final Executor SWEEPER =
+            CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
+    private static final Context.Key<AdmissionQueue.Ticket> TICKET =
+            Context.key("admission-ticket");
+    private static final Context.Key<Entrance> ENTRANCE = Context.key("admission-entrance");
+
+    private record QueueKey(
+            MethodDescriptor<?, ?> method, boolean isCoordination, boolean isLarge) {}
+
+    private final Map<QueueKey, AdmissionQueue> queues = new ConcurrentHashMap<>();
+    private final EventLoops loops;
+    private final LongSupplier nanoClock;
+    private final MetricGroup metrics;
+    private final Counter rejections;
+
+    public AdmissionControl(EventLoops loops, ServerEnvironment environment) {
+        this.loops = loops;
+        this.nanoClock = environment.clock().monotonicClock();
+        this.metrics = environment.newMetricGroup();
+        this.rejections =
+                metrics.counter(
+                        "flaredb.admission.rejections",
+                        "Requests that waited for admission until shortly before their deadline");
+        metrics.gauge(
+                "flaredb.admission.queued",
+                "Calls and stream messages that wait for admission",
+                this::waitingCount);
+    }
+
+    int waitingCount() {
+        return queues.values().stream().mapToInt(AdmissionQueue::waitingCount).sum();
+    }
+
+    /**
+     * Makes the unary calls of a service wait before their request is decoded. The handler of a
+     * stream must use its {@link #entrance} itself.
+     *
+     * @param rejection the status of a call that has waited too long
+     */
+    public BindableService guard(BindableService service, Status rejection) {
+        ServerInterceptor interceptor =
+                new ServerInterceptor() {
+                    @Override
+                    public <Q, R> ServerCall.Listener<Q> interceptCall(
+                            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+                        String agent = UserAgents.of(headers);
+                        if (agent.startsWith(UserAgents.STORE)
+                                && CallerIdentity.current().kind() != CallerIdentity.Kind.USER) {
+                            return next.startCall(call, headers);
+                        }
+                        Entrance entrance =
+                                new Entrance(call, agent.startsWith(UserAgents.COORDINATION));
+                        return call.getMethodDescriptor().getType()
+                                        == MethodDescriptor.MethodType.UNARY
+                                ? new GuardedCall<>(call, entrance, rejection).start(next, headers)
+                                : Contexts.interceptCall(
+                                        Context.current().withValue(ENTRANCE, entrance),
+                                        call,
+                                        headers,
+                                        next);
+                    }
+                };
+        return () -> ServerInterceptors.intercept(service, interceptor);
+    }
+
+    /** Returns the entrance of the current stream, or null if its messages need no admission. */
+    public static @Nullable Entrance entrance() {
+        return ENTRANCE.get();
+    }
+
+    /**
+     * Returns the action that frees the capacity of the current unary call before it waits for
+     * another client.
+     */
+    public static Runnable earlyRelease() {
+        AdmissionQueue.Ticket ticket = TICKET.get();
+        return ticket == null ? () -> {} : () -> ticket.complete(1);
+    }
+
+    @Override
+    public void close() {
+        metrics.close();
+    }
+
+    private AdmissionQueue newQueue(QueueKey key) {
+        // The admitted requests must fit into the budgets behind the queue.
+        long maxBytes = HeapBudget.FORWARDED_REQUESTS.bytes() / 4;
+        return new AdmissionQueue(
+                new AdmissionQueue.Limits(
+                        key.isLarge() ? MIN_LARGE_BYTES : MIN_BYTES, maxBytes, MIN_BYTES),
+                nanoClock,
+                SWEEPER);
+    }
+
+    /** Selects the queue for each message of one call. Confined to the call's event loop. */
+    public final class Entrance {
+        private final ServerCall<?, ?> call;
+        private final boolean isCoordination;
+        private final InboundCall inbound = InboundCall.current();
+        private final Executor loop = loops.current();
+
+        private Entrance(ServerCall<?, ?> call, boolean isCoordination) {
+            this.call = call;
+            this.isCoordination = isCoordination;
+        }
+
+        /**
+         * Returns a ticket for the call's latest message.
+         *
+         * @param waiter runs on the event loop
+         * @see AdmissionQueue#newTicket
+         */
+        public AdmissionQueue.Ticket newTicket(
+                int requests, long timeoutNanos, AdmissionQueue.Waiter waiter) {
+            long bytes = inbound.messageBytes();
+            boolean isLarge = bytes >= (requests == 1 ? CongestionWindow.LARGE_BYTES : MIN_BYTES);
+            return queues.computeIfAbsent(
+                            new QueueKey(call.getMethodDescriptor(), isCoordination, isLarge),
+                            AdmissionControl.this::newQueue)
+                    .newTicket(
+                            Objects.requireNonNullElse(
+                                    call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR),
+                                    this),
+                            requests,
+                            bytes,
+                            timeoutNanos,
+                            isAdmitted -> {
+                                try {
+                                    loop.execute(() -> waiter.onDecision(isAdmitted));
+                                } catch (RejectedExecutionException e) {
+                                    // The server has stopped and closed the connection.
+                                }
+                            });
+        }
+
+        public long nanoTime() {
+            return nanoClock.getAsLong();
+        }
+
+        public void countRejection() {
+            rejections.increment();
+        }
+    }
+
+    /** Withholds the handler's demand for the request until the call is admitted. */
+    private static final class GuardedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
+        private final Entrance entrance;
+        private final Status rejection;
+        private final @Nullable Deadline deadline = Context.current().getDeadline();
+        private volatile AdmissionQueue.@Nullable Ticket ticket;
+        private volatile boolean hasEnded;
+        private int demand;
+
+        GuardedCall(ServerCall<Q, R> call, Entrance entrance, Status rejection) {
+            super(call);
+            this.entrance = entrance;
+            this.rejection = rejection;
+        }
+
+        Listener<Q> start(ServerCallHandler<Q, R> handler, Metadata headers) {
+            Listener<Q> listener = handler.startCall(this, headers);
+            entrance.inbound.awaitRequest(
+                    AdmissionQueue.maxWaitNanos(remainingNanos()), this::enqueue);
+            return new SimpleForwardingServerCallListener<>(listener) {
+                @Override
+                public void onHalfClose() {
+                    Context.current().withValue(TICKET, ticket).run(listener::onHalfClose);
+                }
+
+                @Override
+                public void onCancel() {
+                    end(false);
+                    super.onCancel();
+                }
+
+                @Override
+                public void onComplete() {
+                    end(false);
+                    super.onComplete();
+                }
+            };
+        }
+
+        private long remainingNanos() {
+            return deadline == null ? Long.MAX_VALUE : deadline.timeRemaining(TimeUnit.NANOSECONDS);
+        }
+
+        private void enqueue() {
+            if (hasEnded) {
+                return;
+            }
+            AdmissionQueue.Ticket created =
+                    entrance.newTicket(1, remainingNanos(), this::onDecision);
+            ticket = created;
+            if (created.tryStart()) {
+                super.request(demand);
+            } else {
+                entrance.inbound.suspend();
+            }
+        }
+
+        private void onDecision(boolean isAdmitted) {
+            if (hasEnded) {
+                return;
+            }
+            if (!isAdmitted) {
+                entrance.countRejection();
+                close(rejection, InboundCall.retryPushback());
+            } else if (entrance.inbound.tryResume()) {
+                super.request(demand);
+            }
+        }
+
+        /** A unary handler calls this only while it starts. */
+        @Override
+        public void request(int messages) {
+            demand += messages;
+        }
+
+        @Override
+        public void close(Status status, Metadata trailers) {
+            end(status.isOk());
+            super.close(status, trailers);
+        }
+
+        private void end(boolean wasServed) {
+            AdmissionQueue.Ticket held = hasEnded ? null : ticket;
+            hasEnded = true;
+            if (held != null && wasServed) {
+                held.complete(1);
+            } else if (held != null) {
+                held.cancel();
+            }
+        }
+    }
+}

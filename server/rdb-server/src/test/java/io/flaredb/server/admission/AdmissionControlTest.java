@@ -1,0 +1,143 @@
+package io.flaredb.server.admission;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.UserAgents;
+import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveResponse;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RawPutResponse;
+import io.flaredb.rpc.EventLoops;
+import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
+import io.flaredb.server.rpc.KvService;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import io.grpc.stub.StreamObserver;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Floods a real port whose puts do not complete until the test lets them, on a clock that only the
+ * test moves.
+ */
+class AdmissionControlTest {
+    private static final int LIMIT = 128;
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+
+    private final AtomicLong nanos = new AtomicLong();
+    private final AtomicInteger decodedPuts = new AtomicInteger();
+    private final CompletableFuture<Boolean> gate = new CompletableFuture<>();
+    private final List<ManagedChannel> channels = new ArrayList<>();
+    private final EventLoops loops = new EventLoops();
+    private final ServerEnvironment environment =
+            ServerEnvironment.DEFAULT.withClock(new TimeSource(() -> 0, nanos::get));
+    private final AdmissionControl admission = new AdmissionControl(loops, environment);
+    private final RpcServer server =
+            RpcServer.start(
+                    HostAndPort.parse("127.0.0.1:0"),
+                    environment,
+                    List.of(admission.guard(new SlowPuts(), KvService.OVERLOADED)),
+                    Duration.ZERO,
+                    loops);
+    private final FlareKvGrpc.FlareKvFutureStub flooder = connect("flooder");
+    private final List<Future<?>> flood = put(flooder, 500);
+
+    private final class SlowPuts extends FlareKvGrpc.FlareKvImplBase {
+        @Override
+        public void rawPut(RawPutRequest request, StreamObserver<RawPutResponse> out) {
+            decodedPuts.incrementAndGet();
+            gate.thenRun(() -> {
+                out.onNext(RawPutResponse.getDefaultInstance());
+                out.onCompleted();
+            });
+        }
+
+        @Override
+        public void leaseKeepAlive(
+                LeaseKeepAliveRequest request, StreamObserver<LeaseKeepAliveResponse> out) {
+            out.onNext(LeaseKeepAliveResponse.getDefaultInstance());
+            out.onCompleted();
+        }
+    }
+
+    @BeforeEach
+    void awaitBacklog() {
+        await().until(() -> admission.waitingCount() == flood.size() - LIMIT);
+    }
+
+    @AfterEach
+    void stop() {
+        channels.forEach(ManagedChannel::shutdownNow);
+        server.close();
+    }
+
+    @Test
+    void excessCallsWaitUndecodedAndAreServedLater() {
+        assertThat(decodedPuts).hasValue(LIMIT);
+        gate.complete(true);
+        flood.forEach(call -> assertThat(call).succeedsWithin(TIMEOUT));
+    }
+
+    @Test
+    void renewalPassesOnTheFloodedConnection() {
+        assertThat(flooder.leaseKeepAlive(LeaseKeepAliveRequest.getDefaultInstance()))
+                .succeedsWithin(TIMEOUT);
+    }
+
+    @Test
+    void callsOfOtherStoresAndOfLockHoldersPass() {
+        put(connect(UserAgents.STORE), 300);
+        put(connect(UserAgents.COORDINATION), LIMIT);
+        await().until(() -> decodedPuts.get() == 300 + 2 * LIMIT);
+    }
+
+    @Test
+    void callThatHasWaitedTooLongIsRejectedWithoutEffect() {
+        nanos.addAndGet(AdmissionQueue.MAX_TIMEOUT_NANOS);
+        await().until(() -> flood.stream().filter(Future::isDone).count() == flood.size() - LIMIT);
+        assertThat(flood)
+                .filteredOn(Future::isDone)
+                .allSatisfy(call ->
+                        assertThatThrownBy(call::get)
+                                .hasMessageContaining(
+                                        "RESOURCE_EXHAUSTED: the request had no effect"));
+        assertThat(decodedPuts).hasValue(LIMIT);
+    }
+
+    @Test
+    void cancelledCallsLeaveTheQueue() {
+        flood.reversed().forEach(call -> call.cancel(true));
+        await().until(() -> admission.waitingCount() == 0);
+    }
+
+    private FlareKvGrpc.FlareKvFutureStub connect(String userAgent) {
+        channels.add(
+                Grpc.newChannelBuilder(
+                                server.address().toString(), InsecureChannelCredentials.create())
+                        .userAgent(userAgent)
+                        .build());
+        return FlareKvGrpc.newFutureStub(channels.getLast());
+    }
+
+    private static List<Future<?>> put(FlareKvGrpc.FlareKvFutureStub stub, int count) {
+        return Stream.<Future<?>>generate(() -> stub.rawPut(RawPutRequest.getDefaultInstance()))
+                .limit(count)
+                .toList();
+    }
+}
