@@ -14,6 +14,10 @@ import java.time.Duration;
 public record RaftTiming(Duration electionTimeout, Duration electionSpread) {
     public static final Duration MAX_TIMEOUT = Duration.ofSeconds(60);
 
+    private static final long NORMAL_LAG_MILLIS = 50;
+    private static final int GRACE_PER_LAG = 6;
+    private static final int MAX_GRACE_MILLIS = 3_000;
+
     public RaftTiming {
         requireInRange("raft.election-timeout", electionTimeout, Duration.ofMillis(100));
         requireInRange("raft.election-spread", electionSpread, Duration.ofMillis(50));
@@ -24,6 +28,14 @@ public record RaftTiming(Duration electionTimeout, Duration electionSpread) {
      */
     public static RaftTiming of(Duration electionTimeout) {
         return new RaftTiming(electionTimeout, electionTimeout.dividedBy(2));
+    }
+
+    /**
+     * Returns how much longer than its timeout a server waits for another that is busy and lags by
+     * this much.
+     */
+    public static int graceMillis(int lagMillis) {
+        return Math.clamp(GRACE_PER_LAG * (lagMillis - NORMAL_LAG_MILLIS), 0, MAX_GRACE_MILLIS);
     }
 
     private static void requireInRange(String key, Duration value, Duration min) {

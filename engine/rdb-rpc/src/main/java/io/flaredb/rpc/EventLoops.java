@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
  * servers have their own loops, so that clients cannot delay a heartbeat. Thread-safe.
  */
 public final class EventLoops implements AutoCloseable {
-    private static final int LOOPS = 2 * Runtime.getRuntime().availableProcessors();
+    private static final int LOOPS = Integer.getInteger("loops", 4);
 
     private static final long CLOSE_SECONDS = 5;
 

@@ -10,7 +10,9 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.MessageAccessInterceptor;
 import io.flaredb.rpc.auth.PeerCertificate;
 import io.flaredb.rpc.memory.InboundMemoryLimiter;
+import io.flaredb.rpc.monitor.LagMonitor;
 import io.flaredb.rpc.monitor.RpcMetrics;
+import io.flaredb.rpc.monitor.ServerCondition;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Codec;
@@ -284,6 +286,9 @@ public final class RpcServer implements AutoCloseable {
             tls.start(loops);
         }
         environment.readiness().add(health::problems);
+        if (!environment.condition().equals(ServerCondition.UNMONITORED)) {
+            environment.condition().measureLagWith(new LagMonitor(loops.group())::lagMillis);
+        }
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
             access.audit().registerMetrics(environment.meterRegistry());
             connections.registerMetrics(

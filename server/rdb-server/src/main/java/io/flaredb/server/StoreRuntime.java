@@ -102,7 +102,7 @@ record StoreRuntime(
                         options.environment().channelCredentials(),
                         onFatal);
         host.publishMetrics(options.environment());
-        host.evictLeadersWhileImpaired(options.environment().condition());
+        host.adaptTo(options.environment().condition());
         HeartbeatScheduler heartbeats = new HeartbeatScheduler(options.heartbeatInterval());
         GrpcStoreAdminClient storeAdmin =
                 new GrpcStoreAdminClient(

@@ -183,9 +183,14 @@ public final class RaftHost implements AutoCloseable {
         metrics = group;
     }
 
-    /** Starts to transfer leadership to other servers whenever this one is impaired. */
-    public void evictLeadersWhileImpaired(ServerCondition condition) {
+    /**
+     * Starts to transfer leadership to other servers whenever this one is impaired, and to tell
+     * them how much it lags.
+     */
+    public void adaptTo(ServerCondition condition) {
         if (!condition.equals(ServerCondition.UNMONITORED)) {
+            connections.reportLag(condition::lagMillis);
+            service.reportLag(condition::lagMillis);
             sampler.scheduleWithFixedDelay(
                     () -> evictor.check(condition.diagnosis(), groups.values()),
                     0,
@@ -340,6 +345,8 @@ public final class RaftHost implements AutoCloseable {
                         voteGuard,
                         snapshots.compactionHolds(),
                         () -> catchUpMargin(log));
+        String groupId = PeerIdCodec.groupId(options.clusterId(), group.region());
+        nodeOptions.setLeaderLag(() -> service.leaderLagMillis(groupId));
         nodeOptions.setBlockedStores(group.additions()::blocks);
         DiskSpaceMonitor space = engine.replicas().diskSpace();
         nodeOptions.setAppendAdmission(

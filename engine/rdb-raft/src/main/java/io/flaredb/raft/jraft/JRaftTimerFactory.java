@@ -6,8 +6,11 @@ import io.flaredb.shaded.jraft.util.NamedThreadFactory;
 import io.flaredb.shaded.jraft.util.SPI;
 import io.flaredb.shaded.jraft.util.timer.DefaultRaftTimerFactory;
 import io.flaredb.shaded.jraft.util.timer.HashedWheelTimer;
+import io.flaredb.shaded.jraft.util.timer.Timeout;
 import io.flaredb.shaded.jraft.util.timer.Timer;
+import io.flaredb.shaded.jraft.util.timer.TimerTask;
 import java.time.Duration;
+import java.util.Set;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -25,6 +28,7 @@ import java.util.concurrent.TimeUnit;
 public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
     private static final long TICK_MILLIS = 50;
     private static final int TICKS_PER_WHEEL = 512;
+    private static final ScopedValue<Boolean> DETECTING_FAILURE = ScopedValue.newInstance();
 
     /** JRaft never intends to wait longer than an election timeout. */
     static final Duration MAX_DELAY = RaftTiming.MAX_TIMEOUT;
@@ -36,6 +40,21 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
                 TICK_MILLIS,
                 TimeUnit.MILLISECONDS,
                 TICKS_PER_WHEEL);
+    }
+
+    @Override
+    public Timer getElectionTimer(boolean shared, String name) {
+        return new FailureTimer(super.getElectionTimer(shared, name));
+    }
+
+    @Override
+    public Timer getStepDownTimer(boolean shared, String name) {
+        return new FailureTimer(super.getStepDownTimer(shared, name));
+    }
+
+    /** Returns whether the calling thread is deciding whether a leader or its quorum has failed. */
+    public static boolean isDetectingFailure() {
+        return DETECTING_FAILURE.isBound();
     }
 
     @Override
@@ -51,6 +70,26 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
         return delayNanos < tick
                 ? delayNanos
                 : delayNanos + tick / 2 - Math.floorMod(nowNanos + delayNanos + tick / 2, tick);
+    }
+
+    private record FailureTimer(Timer delegate) implements Timer {
+        @Override
+        public Timeout newTimeout(TimerTask task, long delay, TimeUnit unit) {
+            return delegate.newTimeout(
+                    timeout ->
+                            ScopedValue.where(DETECTING_FAILURE, true)
+                                    .call(() -> {
+                                        task.run(timeout);
+                                        return true;
+                                    }),
+                    delay,
+                    unit);
+        }
+
+        @Override
+        public Set<Timeout> stop() {
+            return delegate.stop();
+        }
     }
 
     private record BoundedDelayScheduler(Scheduler delegate) implements Scheduler {

@@ -3,6 +3,7 @@ package io.flaredb.raft.transport;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.HostRole;
+import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.BoundedResponseInterceptor;
 import io.flaredb.rpc.RpcChannel;
@@ -23,6 +24,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntSupplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -62,6 +64,8 @@ public final class ConnectionPool implements AutoCloseable {
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().daemon().name("raft-timeouts").factory());
     private volatile Set<Long> storesLowOnDiskSpace = Set.of();
+    private volatile IntSupplier ownLagMillis = () -> 0;
+    private volatile int highestLagMillis;
     private volatile boolean closed;
 
     /**
@@ -139,10 +143,28 @@ public final class ConnectionPool implements AutoCloseable {
         return storesLowOnDiskSpace;
     }
 
+    /** Sets the source of the lag that heartbeats report. */
+    public void reportLag(IntSupplier millis) {
+        ownLagMillis = millis;
+    }
+
+    /** Returns the highest lag of this store and those that it sends heartbeats to. */
+    int lagMillis() {
+        return Math.max(ownLagMillis.getAsInt(), highestLagMillis);
+    }
+
     private void sweep() {
         long now = System.nanoTime();
         try {
-            connections.values().forEach(connection -> connection.expireCalls(now));
+            int own = ownLagMillis.getAsInt();
+            int highest = 0;
+            for (StoreConnection connection : connections.values()) {
+                int lag = Math.max(own, connection.exchangeLag(own, now));
+                connection.expireCalls(
+                        now - TimeUnit.MILLISECONDS.toNanos(RaftTiming.graceMillis(lag)));
+                highest = Math.max(highest, lag);
+            }
+            highestLagMillis = highest;
             storesLowOnDiskSpace =
                     connections.entrySet().stream()
                             .filter(store -> store.getValue().isLowOnDiskSpace(now))

@@ -82,6 +82,10 @@ final class FrameSender {
         ended = true;
     }
 
+    boolean hasEnded() {
+        return ended;
+    }
+
     private void send(int frames) {
         for (int remaining = frames; remaining > 0; ) {
             Frames.Builder message = Frames.newBuilder();

@@ -55,8 +55,10 @@ final class RaftMessageStream {
     private final Map<Long, Call> calls = new ConcurrentHashMap<>();
     private final List<Stream> draining = new ArrayList<>(); // guarded by this
     private final AtomicLong bytesInFlight = new AtomicLong();
+    private volatile int ownLagMillis;
     private volatile boolean lowDiskSpace;
-    private volatile long lowDiskSpaceNanos; // when low disk space was last reported
+    private volatile int receiverLagMillis;
+    private volatile long lastResponseNanos;
     private @Nullable Stream current; // guarded by this
     private long lastCallId; // guarded by this
 
@@ -113,7 +115,11 @@ final class RaftMessageStream {
      */
     void call(FrameType type, Message request, InvokeCallback callback, long timeoutMillis)
             throws RemotingException {
-        Frame.Builder frame = Frame.newBuilder().setType(type).setMessage(request.toByteString());
+        Frame.Builder frame =
+                Frame.newBuilder()
+                        .setType(type)
+                        .setLagMs(ownLagMillis)
+                        .setMessage(request.toByteString());
         long bytes = frame.getMessage().size();
         long before = bytesInFlight.getAndAdd(bytes);
         if (before > 0 && before + bytes > MAX_BYTES_IN_FLIGHT) {
@@ -184,6 +190,14 @@ final class RaftMessageStream {
                 : 0;
     }
 
+    /**
+     * Sets the lag that requests report. Returns the lag that the receiver has recently reported.
+     */
+    int exchangeLag(int ownMillis, long nowNanos) {
+        ownLagMillis = ownMillis;
+        return nowNanos - lastResponseNanos < DISK_REPORT_NANOS ? receiverLagMillis : 0;
+    }
+
     boolean isIdle() {
         return calls.isEmpty();
     }
@@ -228,14 +242,13 @@ final class RaftMessageStream {
 
     /** Returns whether the latest response is recent and reported low disk space. */
     boolean isLowOnDiskSpace(long nowNanos) {
-        return lowDiskSpace && nowNanos - lowDiskSpaceNanos < DISK_REPORT_NANOS;
+        return lowDiskSpace && nowNanos - lastResponseNanos < DISK_REPORT_NANOS;
     }
 
     private void onResponse(Frame frame) {
         reachability.onResponse();
-        if (frame.getLowDiskSpace()) {
-            lowDiskSpaceNanos = System.nanoTime();
-        }
+        lastResponseNanos = System.nanoTime();
+        receiverLagMillis = frame.getLagMs();
         lowDiskSpace = frame.getLowDiskSpace();
         @Nullable Call call = calls.remove(frame.getCall());
         if (call == null) {

@@ -32,6 +32,7 @@ import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -41,7 +42,9 @@ import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
+import java.util.function.IntSupplier;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -97,6 +100,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private final Map<String, InboundGroup> groups = new ConcurrentHashMap<>();
     private final LogRateLimiter rejectionLogLimiter = new LogRateLimiter();
     private volatile BooleanSupplier lowDiskSpace = () -> false;
+    private volatile IntSupplier lagMillis = () -> 0;
     private volatile boolean closed;
     private volatile boolean dropping; // true from a dropped frame until the next accepted one
 
@@ -106,7 +110,8 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
             String peerId,
             LimitedExecutor entries,
             LimitedExecutor heartbeats,
-            AtomicLong leaderCommitIndex) {}
+            AtomicLong leaderCommitIndex,
+            AtomicReference<IntSupplier> leaderLagMillis) {}
 
     /**
      * Creates the service.
@@ -144,13 +149,28 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                         PeerIdCodec.of(replica.self()).toString(),
                         new LimitedExecutor(1, MAX_QUEUED_APPENDS),
                         new LimitedExecutor(MAX_CONCURRENT_HEARTBEATS, MAX_QUEUED_HEARTBEATS),
-                        new AtomicLong()));
+                        new AtomicLong(),
+                        new AtomicReference<>(() -> 0)));
     }
 
     /** Returns the commit index in the last append or heartbeat that a replica received, or 0. */
     public long leaderCommitIndex(String groupId) {
         InboundGroup group = groups.get(groupId);
         return group == null ? 0 : group.leaderCommitIndex().get();
+    }
+
+    /**
+     * Returns the lag in the last heartbeat of a replica's leader, or 0 if its stream has ended, as
+     * after a crash.
+     */
+    public int leaderLagMillis(String groupId) {
+        InboundGroup group = groups.get(groupId);
+        return group == null ? 0 : Objects.requireNonNull(group.leaderLagMillis().get()).getAsInt();
+    }
+
+    /** Sets the source of the lag that every response reports. */
+    public void reportLag(IntSupplier millis) {
+        lagMillis = millis;
     }
 
     /** Stops accepting requests for a replica that has stopped. */
@@ -268,7 +288,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
 
     private void dispatch(Frame frame, FrameSender out) throws InvalidProtocolBufferException {
         Message request = FrameTypes.parseRequest(frame.getType(), frame.getMessage());
-        RpcContext context = new ResponseContext(frame, out, lowDiskSpace);
+        RpcContext context = new ResponseContext(frame, out, lowDiskSpace, lagMillis.getAsInt());
         FrameTypes.Recipient recipient = FrameTypes.recipientOf(request);
         InboundGroup group = groups.get(recipient.groupId());
         if (group == null || !group.peerId().equals(recipient.peerId())) {
@@ -278,6 +298,10 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
         }
         try {
             RaftMessageValidator.validateRequest(request, group.replica());
+            if (request instanceof AppendEntriesRequest append && FrameTypes.isHeartbeat(append)) {
+                int lag = frame.getLagMs();
+                group.leaderLagMillis().set(() -> out.hasEnded() ? 0 : lag);
+            }
             switch (frame.getType()) {
                 case FRAME_TYPE_APPEND_ENTRIES ->
                         dispatchAppendEntries((AppendEntriesRequest) request, group, context);
@@ -387,13 +411,15 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     }
 
     /** Sends the response to a request on the stream that delivered it. */
-    private record ResponseContext(Frame request, FrameSender out, BooleanSupplier lowDiskSpace)
+    private record ResponseContext(
+            Frame request, FrameSender out, BooleanSupplier lowDiskSpace, int lagMillis)
             implements RpcContext {
         @Override
         public void sendResponse(Object response) {
             out.send(
                     Frame.newBuilder()
                             .setCall(request.getCall())
+                            .setLagMs(lagMillis)
                             .setLowDiskSpace(lowDiskSpace.getAsBoolean())
                             .setType(FrameTypes.ofResponse(request.getType(), response))
                             .setMessage(((Message) response).toByteString())

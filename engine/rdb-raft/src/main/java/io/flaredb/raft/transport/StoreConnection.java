@@ -105,6 +105,11 @@ final class StoreConnection {
         (carriesEntries ? entries : heartbeats).call(type, request, callback, timeoutMillis);
     }
 
+    /** See {@link RaftMessageStream#exchangeLag}. */
+    int exchangeLag(int ownMillis, long nowNanos) {
+        return heartbeats.exchangeLag(ownMillis, nowNanos);
+    }
+
     boolean isLowOnDiskSpace(long nowNanos) {
         return heartbeats.isLowOnDiskSpace(nowNanos);
     }

@@ -1,5 +1,7 @@
 package io.flaredb.raft.transport;
 
+import io.flaredb.raft.RaftTiming;
+import io.flaredb.raft.jraft.JRaftTimerFactory;
 import io.flaredb.shaded.jraft.option.NodeOptions;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import java.time.Duration;
@@ -26,6 +28,7 @@ public final class TransportOptions extends NodeOptions {
     private final AtomicInteger compactionHolds;
     private final IntSupplier catchUpMargin;
     private @Nullable AppendAdmission appendAdmission; // set before the node starts
+    private IntSupplier leaderLagMillis = () -> 0; // set before the node starts
     private LongPredicate blockedStores = _ -> false; // set before the node starts
 
     /**
@@ -56,6 +59,32 @@ public final class TransportOptions extends NodeOptions {
     @Override
     public int getCatchupMargin() {
         return catchUpMargin.getAsInt();
+    }
+
+    /** A follower waits longer for a busy leader before it starts an election. */
+    @Override
+    public int getElectionTimeoutMs() {
+        return super.getElectionTimeoutMs() + graceMillis(leaderLagMillis);
+    }
+
+    /**
+     * A leader waits longer for busy followers before it steps down. Its lease for reads is not
+     * extended.
+     */
+    @Override
+    public int getLeaderLeaseTimeoutMs() {
+        return super.getLeaderLeaseTimeoutMs() + graceMillis(connections::lagMillis);
+    }
+
+    private static int graceMillis(IntSupplier lagMillis) {
+        return JRaftTimerFactory.isDetectingFailure()
+                ? RaftTiming.graceMillis(lagMillis.getAsInt())
+                : 0;
+    }
+
+    /** See {@link RaftService#leaderLagMillis}. */
+    public void setLeaderLag(IntSupplier millis) {
+        leaderLagMillis = millis;
     }
 
     ConnectionPool connections() {

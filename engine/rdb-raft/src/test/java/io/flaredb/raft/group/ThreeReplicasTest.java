@@ -31,6 +31,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -91,6 +92,38 @@ class ThreeReplicasTest {
         assertThatThrownBy(() -> follower.propose(PutStateMachine.put("b", "1")).join())
                 .hasCauseInstanceOf(NotLeaderException.class)
                 .hasMessageContaining("the leader is " + cluster.leader().self());
+    }
+
+    @Test
+    void busyServersKeepTheirLeaderThroughAPauseButNotItsLease() {
+        cluster.startAll(TestCluster.REGION, 1, 2, 3);
+        ServerCondition busy = new ServerCondition(new ClusterClock());
+        AtomicInteger reports = new AtomicInteger();
+        busy.measureLagWith(() -> {
+            reports.incrementAndGet();
+            return 1_000;
+        });
+        RaftGroup<Long> leader = cluster.leader();
+        cluster.stores.values().forEach(store -> store.host.adaptTo(busy));
+        await().until(() -> reports.get() > 50); // several rounds of heartbeats
+        CompletableFuture<Boolean> resumed = new CompletableFuture<>();
+        cluster.stores
+                .values()
+                .forEach(store ->
+                        store.server.loops().all().forEach(loop -> loop.execute(resumed::join)));
+        try {
+            await().during(Duration.ofMillis(1_500))
+                    .until(() ->
+                            LongStream.of(1, 2, 3)
+                                    .allMatch(id ->
+                                            leader.self()
+                                                    .equals(cluster.group(id).state().leader())));
+            CompletableFuture<?> read = leader.readIndex(RaftGroup.Consistency.LEASE);
+            await().during(Duration.ofMillis(200))
+                    .until(() -> !read.isDone() || read.isCompletedExceptionally());
+        } finally {
+            resumed.complete(true);
+        }
     }
 
     @Test
@@ -368,7 +401,7 @@ class ThreeReplicasTest {
         Diagnosis healthy = condition.diagnosis();
         condition.setDiagnosis(new Diagnosis("its port is closed", true, Set.of()));
 
-        cluster.store(leaderId).host.evictLeadersWhileImpaired(condition);
+        cluster.store(leaderId).host.adaptTo(condition);
 
         await().atMost(TestCluster.DEADLINE)
                 .until(() -> cluster.leader() != leader && added.isDone());

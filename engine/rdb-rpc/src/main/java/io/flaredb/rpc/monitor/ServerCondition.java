@@ -1,6 +1,7 @@
 package io.flaredb.rpc.monitor;
 
 import java.util.Set;
+import java.util.function.IntSupplier;
 
 /**
  * What a server has learned about itself by pinging the other servers. The peer monitor writes it,
@@ -29,6 +30,8 @@ public final class ServerCondition {
     private volatile Diagnosis diagnosis = new Diagnosis("", false, Set.of());
     private volatile Runnable clockComparison = () -> {};
 
+    private volatile IntSupplier lag = () -> 0;
+
     public ServerCondition(ClusterClock clock) {
         this.clock = clock;
     }
@@ -43,6 +46,15 @@ public final class ServerCondition {
 
     public void setDiagnosis(Diagnosis value) {
         diagnosis = value;
+    }
+
+    /** See {@link LagMonitor#lagMillis}. */
+    public int lagMillis() {
+        return lag.getAsInt();
+    }
+
+    public void measureLagWith(IntSupplier lagMillis) {
+        lag = lagMillis;
     }
 
     /** Sets the implementation of {@link #compareClocks}. */

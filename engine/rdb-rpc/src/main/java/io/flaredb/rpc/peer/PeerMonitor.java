@@ -25,12 +25,9 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -54,8 +51,11 @@ public final class PeerMonitor implements AutoCloseable {
     private static final long COMPARISON_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(3);
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
-    /** A handshake needs several turns of an event loop within the timeout of a ping. */
-    private static final long MAX_LOOP_DELAY_MILLIS = 200;
+    /**
+     * A ping on a new connection needs several turns of the clients' event loops within its
+     * timeout.
+     */
+    private static final long MAX_LAG_MILLIS = 300;
 
     /** A server pings this many servers on each side of it, in the order of their addresses. */
     private static final int NEIGHBORS = 4;
@@ -83,9 +83,6 @@ public final class PeerMonitor implements AutoCloseable {
     /** By address. Changed only under this object's lock. */
     private final Map<String, PeerLink> links = new ConcurrentHashMap<>();
 
-    private final AtomicInteger queuedProbes = new AtomicInteger();
-    private final AtomicBoolean lateProbe = new AtomicBoolean();
-    private volatile List<Executor> loops = List.of();
     private volatile String address;
 
     // Guarded by this.
@@ -147,7 +144,7 @@ public final class PeerMonitor implements AutoCloseable {
                 "address",
                 address);
         server.add(service());
-        observe(server.loops().all());
+
         if (!isEnabled()) {
             return;
         }
@@ -178,37 +175,12 @@ public final class PeerMonitor implements AutoCloseable {
         if (closed) {
             return;
         }
-        if (areLoopsSlow()) {
+        if (condition.lagMillis() > MAX_LAG_MILLIS) {
             links.values().forEach(PeerLink::excuseMissingPings);
         }
         updateClock();
         diagnose();
         updateLinks().forEach(this::ping);
-    }
-
-    /**
-     * A ping on a new connection passes through the clients' event loops, so these can delay it.
-     */
-    private boolean areLoopsSlow() {
-        if (queuedProbes.get() > 0) {
-            return true;
-        }
-        boolean wasLate = lateProbe.getAndSet(false);
-        long startMillis = clock.monotonicMillis();
-        for (Executor loop : loops) {
-            queuedProbes.incrementAndGet();
-            loop.execute(() -> {
-                if (clock.monotonicMillis() - startMillis > MAX_LOOP_DELAY_MILLIS) {
-                    lateProbe.set(true);
-                }
-                queuedProbes.decrementAndGet();
-            });
-        }
-        return wasLate;
-    }
-
-    void observe(List<Executor> serverLoops) {
-        loops = serverLoops;
     }
 
     boolean hasPingsInFlight() {

@@ -107,7 +107,7 @@ class PeerMonitorTest {
     @Test
     void serverWithBusyEventLoopsIsNotUnreachable() {
         agree();
-        a.monitor.observe(List.of(_ -> {}));
+        a.condition.measureLagWith(() -> 1_000);
         runRounds(20, List.of(a));
         assertThat(a.diagnosis().unreachable()).isFalse();
     }

@@ -315,7 +315,7 @@ public final class PdNode implements AutoCloseable {
                         options.environment().channelCredentials(),
                         onFatal);
         host.publishMetrics(options.environment());
-        host.evictLeadersWhileImpaired(options.environment().condition());
+        host.adaptTo(options.environment().condition());
         // Only the creator of a cluster starts without knowing a member.
         RaftConfiguration initial =
                 addresses.members().isEmpty()
