@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
  * servers have their own loops, so that clients cannot delay a heartbeat. Thread-safe.
  */
 public final class EventLoops implements AutoCloseable {
-    private static final int LOOPS = Integer.getInteger("loops", 4);
+    private static final int LOOPS = Math.max(1, Runtime.getRuntime().availableProcessors() / 2);
 
     private static final long CLOSE_SECONDS = 5;
 

@@ -151,7 +151,20 @@ class InboundMemoryLimiterTest {
     }
 
     /** Asks for the request only when it is complete, if the test has set a maximum wait. */
-    private final class Delay implements ServerInterceptor {
+    private final class Delay implements ServerInterceptor, InboundCall.Overload {
+        @Override
+        public boolean isPresent() {
+            return false;
+        }
+
+        @Override
+        public void addWaiting(int calls) {}
+
+        @Override
+        public Status reject() {
+            return Status.RESOURCE_EXHAUSTED;
+        }
+
         @Override
         public <Q, R> ServerCall.Listener<Q> interceptCall(
                 ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
@@ -161,6 +174,7 @@ class InboundMemoryLimiterTest {
             InboundCall.current()
                     .awaitRequest(
                             maxWait.toNanos(),
+                            this,
                             () -> {
                                 received.incrementAndGet();
                                 call.request(2);

@@ -76,6 +76,9 @@ final class CallMemory implements InboundCall {
         void pollUpload();
 
         boolean hasPausedUploads();
+
+        /** Returns the backlog of the call's method. */
+        CallBacklog backlog(Overload overload);
     }
 
     private final CallerIdentity caller;
@@ -95,6 +98,7 @@ final class CallMemory implements InboundCall {
     private boolean isExecuted;
 
     private boolean isSuspended;
+    private @Nullable CallBacklog backlog;
     private @Nullable Runnable onReceived;
     private long maxPauseNanos;
     private long pausedNanos;
@@ -212,13 +216,17 @@ final class CallMemory implements InboundCall {
         if (waitedNanos > maxPauseNanos) {
             fail(tooManyMessages());
         } else if (isFirst && tryStartUpload(waitedNanos < maxPauseNanos / 2)) {
-            endPause();
+            endWait();
             return true;
         }
         return false;
     }
 
-    private void endPause() {
+    private void endWait() {
+        if (isSuspended && backlog != null) {
+            backlog.onResumed();
+            backlog = null;
+        }
         if (pausedUpload != null) {
             pausedUpload.close();
             pausedUpload = null;
@@ -226,7 +234,8 @@ final class CallMemory implements InboundCall {
     }
 
     @Override
-    public void awaitRequest(long maxWaitNanos, Runnable onReceived) {
+    public void awaitRequest(long maxWaitNanos, Overload overload, Runnable onReceived) {
+        this.backlog = transport.backlog(overload);
         this.maxPauseNanos = maxWaitNanos;
         this.onReceived = onReceived;
     }
@@ -238,6 +247,11 @@ final class CallMemory implements InboundCall {
 
     @Override
     public void suspend() {
+        if (hasGrownWindow) { // large requests must not delay small ones
+            backlog = null;
+        } else if (backlog != null) {
+            backlog.onSuspended();
+        }
         isSuspended = true;
         if (callBytes > 0) {
             call.unpin();
@@ -249,6 +263,7 @@ final class CallMemory implements InboundCall {
 
     @Override
     public boolean tryResume() {
+        endWait();
         isSuspended = !tryPin();
         return !isSuspended;
     }
@@ -382,14 +397,14 @@ final class CallMemory implements InboundCall {
     }
 
     void releaseMessages() {
-        endPause();
+        endWait();
         if (isCounted) {
             messages.close();
         }
     }
 
     void release() {
-        endPause();
+        endWait();
         if (isCounted) {
             call.close();
             messages.close();

@@ -29,13 +29,16 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -70,6 +73,11 @@ final class Http2Guard {
     private final @Nullable AnonymousTrafficLimiter traffic;
     private final FairMemoryPool anonymousPool;
     private final FairMemoryPool rejectedPool;
+    private final FairMemoryPool waitingPool;
+    private final LongSupplier nanoClock;
+
+    /** By the paths of the methods whose calls may wait. */
+    private final Map<CharSequence, CallBacklog> backlogs = new HashMap<>();
 
     /** Closed streams that queued writes may still refer to. */
     private List<TrackedStream> draining = new ArrayList<>();
@@ -84,7 +92,11 @@ final class Http2Guard {
             ChannelHandlerContext context,
             FairMemoryPool anonymousPool,
             FairMemoryPool rejectedPool,
-            FairMemoryPool unsentPool) {
+            FairMemoryPool unsentPool,
+            FairMemoryPool waitingPool,
+            LongSupplier nanoClock) {
+        this.waitingPool = waitingPool;
+        this.nanoClock = nanoClock;
         this.context = context;
         this.anonymousPool = anonymousPool;
         this.rejectedPool = rejectedPool;
@@ -195,15 +207,19 @@ final class Http2Guard {
         }
     }
 
-    private final class TrackedStream implements CallMemory.Transport, ResponseWriter {
+    private final class TrackedStream
+            implements CallMemory.Transport, CallBacklog.HeldStream, ResponseWriter {
+        final CharSequence path;
         final Http2Stream stream;
         final int bytes;
         @Nullable CallMemory memory;
         @Nullable Reservation rejection;
+        CallBacklog.@Nullable HeldCall held;
         boolean isCancelled;
 
         TrackedStream(Http2Stream stream, Http2Headers headers) {
             this.stream = stream;
+            this.path = headers.path();
             int total = CALL_BYTES;
             for (var header : headers) {
                 total += HEADER_BYTES + header.getKey().length() + header.getValue().length();
@@ -225,6 +241,70 @@ final class Http2Guard {
         @Override
         public boolean hasPausedUploads() {
             return !pausedUploads.isEmpty();
+        }
+
+        @Override
+        public CallBacklog backlog(InboundCall.Overload overload) {
+            return backlogs.computeIfAbsent(
+                    path,
+                    _ ->
+                            new CallBacklog(
+                                    context.channel(),
+                                    overload,
+                                    nanoClock,
+                                    onEvicted ->
+                                            waitingPool.newReservation(
+                                                    lastCaller, context.channel(), onEvicted)));
+        }
+
+        @Override
+        public void start(Http2Headers headers, ByteBuf data, boolean isComplete) {
+            held = null;
+            try {
+                startCall(headers, false);
+                var _ =
+                        http2.decoder()
+                                .frameListener()
+                                .onDataRead(context, stream.id(), data, 0, isComplete);
+            } catch (Http2Exception e) {
+                http2.onError(context, false, e);
+            }
+        }
+
+        void startCall(Http2Headers headers, boolean isLast) throws Http2Exception {
+            starting = this;
+            try {
+                grpc.onHeadersRead(
+                        context,
+                        stream.id(),
+                        headers,
+                        0,
+                        Http2CodecUtil.DEFAULT_PRIORITY_WEIGHT,
+                        false,
+                        0,
+                        isLast);
+            } finally {
+                starting = null;
+                if (memory == null && stream.state() != Http2Stream.State.CLOSED) {
+                    chargeRejection();
+                }
+            }
+        }
+
+        @Override
+        public void reject(Status status) {
+            held = null;
+            if (!context.channel().isWritable()) { // otherwise Netty's buffer is still small
+                chargeRejection();
+            }
+            http2.encoder()
+                    .writeHeaders(
+                            context,
+                            stream.id(),
+                            trailers(status, true),
+                            0,
+                            true,
+                            context.newPromise());
         }
 
         void chargeRejection() {
@@ -407,6 +487,9 @@ final class Http2Guard {
             if (!pausedUploads.isEmpty()) {
                 pausedUploads.remove(tracked);
             }
+            if (tracked.held != null) {
+                tracked.held.discard();
+            }
             if (!context.channel().isActive() || (tracked.memory != null && !tracked.isCancelled)) {
                 tracked.release();
                 return;
@@ -415,7 +498,9 @@ final class Http2Guard {
                 tracked.memory.releaseMessages();
                 tracked.memory.onFinished();
             }
-            releaseWhenDrained(tracked);
+            if (tracked.memory != null || tracked.rejection != null) {
+                releaseWhenDrained(tracked);
+            }
         }
     }
 
@@ -444,15 +529,11 @@ final class Http2Guard {
             }
             TrackedStream tracked = new TrackedStream(stream, headers);
             stream.setProperty(key, tracked);
-            starting = tracked;
-            try {
-                super.onHeadersRead(
-                        ctx, streamId, headers, dependency, weight, exclusive, padding, isLast);
-            } finally {
-                starting = null;
-                if (tracked.memory == null && stream.state() != Http2Stream.State.CLOSED) {
-                    tracked.chargeRejection();
-                }
+            CallBacklog backlog = backlogs.get(tracked.path);
+            if (backlog != null && backlog.holdsNewCalls() && !isLast) {
+                tracked.held = backlog.hold(tracked, headers, tracked.bytes);
+            } else {
+                tracked.startCall(headers, isLast);
             }
         }
 
@@ -463,6 +544,10 @@ final class Http2Guard {
             chargeTraffic(0);
             checkOpen();
             TrackedStream tracked = find(streamId);
+            if (tracked != null && tracked.held != null) {
+                tracked.held.append(data, isLast);
+                return padding;
+            }
             CallMemory memory = tracked == null ? null : tracked.memory;
             int size = data.readableBytes();
             if (memory == null || (size == 0 && !isLast) || !memory.beforeFrame(data, isLast)) {

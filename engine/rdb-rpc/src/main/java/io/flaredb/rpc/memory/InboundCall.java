@@ -1,12 +1,37 @@
 package io.flaredb.rpc.memory;
 
 import io.grpc.Metadata;
+import io.grpc.Status;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Lets a service delay a call whose request has not been decoded. Confined to the call's event
  * loop. The default methods suit a transport that limits its own memory.
  */
 public interface InboundCall {
+    /** Replaces an absent or later deadline. */
+    long MAX_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    /** The queue of a method, as the transport sees it. */
+    interface Overload {
+        /** Returns whether calls of any connection are waiting. */
+        boolean isPresent();
+
+        void addWaiting(int calls);
+
+        /** Counts a rejection, and returns its status. */
+        Status reject();
+    }
+
+    /**
+     * Returns how long a request may wait. Half of its timeout, up to a second, is needed to
+     * execute it.
+     */
+    static long maxWaitNanos(long timeoutNanos) {
+        return Math.min(timeoutNanos, MAX_TIMEOUT_NANOS)
+                - Math.min(timeoutNanos / 2, TimeUnit.SECONDS.toNanos(1));
+    }
+
     /** Returns the call that is starting. */
     static InboundCall current() {
         CallMemory memory = InboundMemoryLimiter.currentCall();
@@ -23,7 +48,7 @@ public interface InboundCall {
      * is no memory for a large request, flow control keeps it at the client for up to {@code
      * maxWaitNanos}.
      */
-    default void awaitRequest(long maxWaitNanos, Runnable onReceived) {
+    default void awaitRequest(long maxWaitNanos, Overload overload, Runnable onReceived) {
         onReceived.run();
     }
 
@@ -32,7 +57,10 @@ public interface InboundCall {
         return 0;
     }
 
-    /** Allows the eviction of a call whose request has been received, until {@link #tryResume}. */
+    /**
+     * Allows the eviction of a call whose request has been received, until {@link #tryResume}.
+     * Meanwhile, the connection's further calls of the method wait before gRPC starts them.
+     */
     default void suspend() {}
 
     /** Returns false if the call has been evicted. */

@@ -57,7 +57,9 @@ public final class InboundMemoryLimiter {
     private final FairMemoryPool clientMessages;
     private final FairMemoryPool peerMessages;
     private final FairMemoryPool unsentData;
-    private final FairMemoryPool pausedUploads;
+
+    /** For paused uploads, and for the calls in a {@link CallBacklog}. */
+    private final FairMemoryPool waitingCalls;
 
     /** Replaces the pools for calls and messages for callers without credentials. */
     private final FairMemoryPool anonymous;
@@ -65,6 +67,7 @@ public final class InboundMemoryLimiter {
     private final Set<String> peerMethods = ConcurrentHashMap.newKeySet();
     private final int maxMessageBytes;
     private final boolean authenticates;
+    private final LongSupplier nanoClock;
 
     /**
      * Creates a limiter.
@@ -80,10 +83,11 @@ public final class InboundMemoryLimiter {
         this.clientMessages = new FairMemoryPool(clientBytes, nanoClock);
         this.peerMessages = new FairMemoryPool(HeapBudget.PEER_MESSAGES.bytes(), nanoClock);
         this.unsentData = new FairMemoryPool(6 * clientBytes, nanoClock);
-        this.pausedUploads = new FairMemoryPool(clientBytes, nanoClock);
+        this.waitingCalls = new FairMemoryPool(clientBytes, nanoClock);
         this.anonymous = new FairMemoryPool(clientBytes / 4, nanoClock);
         this.maxMessageBytes = maxMessageBytes;
         this.authenticates = authenticates;
+        this.nanoClock = nanoClock;
     }
 
     /**
@@ -103,7 +107,14 @@ public final class InboundMemoryLimiter {
                             return transport;
                         }
                         var http2 = channel.pipeline().context(Http2ConnectionHandler.class);
-                        var guard = new Http2Guard(http2, anonymous, rejectedCalls, unsentData);
+                        var guard =
+                                new Http2Guard(
+                                        http2,
+                                        anonymous,
+                                        rejectedCalls,
+                                        unsentData,
+                                        waitingCalls,
+                                        nanoClock);
                         return transport.toBuilder().set(GUARD, guard).build();
                     }
                 });
@@ -164,7 +175,7 @@ public final class InboundMemoryLimiter {
         return new CallMemory.Limits(
                 openCalls,
                 isPeer ? peerMessages : clientMessages,
-                pausedUploads,
+                waitingCalls,
                 maxMessageBytes,
                 isPeer ? PEER_STREAM_WINDOW_BYTES : CLIENT_STREAM_WINDOW_BYTES,
                 false);

@@ -8,6 +8,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.monitor.ServerCondition;
 import io.grpc.BindableService;
 import io.grpc.Context;
 import io.grpc.Contexts;
@@ -30,6 +31,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -45,6 +47,7 @@ public final class AdmissionControl implements AutoCloseable {
     /** About 120 small requests. */
     private static final long MIN_BYTES = 256 << 10;
 
+    private static final long RESERVE_BYTES = 64 << 10;
     private static final long MIN_LARGE_BYTES = 4 << 20;
     private static final Executor SWEEPER =
             CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
@@ -56,13 +59,16 @@ public final class AdmissionControl implements AutoCloseable {
             MethodDescriptor<?, ?> method, boolean isCoordination, boolean isLarge) {}
 
     private final Map<QueueKey, AdmissionQueue> queues = new ConcurrentHashMap<>();
+    private final AtomicInteger heldCalls = new AtomicInteger();
     private final EventLoops loops;
     private final LongSupplier nanoClock;
     private final MetricGroup metrics;
+    private final ServerCondition condition;
     private final Counter rejections;
 
     public AdmissionControl(EventLoops loops, ServerEnvironment environment) {
         this.loops = loops;
+        this.condition = environment.condition();
         this.nanoClock = environment.clock().monotonicClock();
         this.metrics = environment.newMetricGroup();
         this.rejections =
@@ -76,7 +82,8 @@ public final class AdmissionControl implements AutoCloseable {
     }
 
     int waitingCount() {
-        return queues.values().stream().mapToInt(AdmissionQueue::waitingCount).sum();
+        return heldCalls.get()
+                + queues.values().stream().mapToInt(AdmissionQueue::waitingCount).sum();
     }
 
     /**
@@ -86,6 +93,7 @@ public final class AdmissionControl implements AutoCloseable {
      * @param rejection the status of a call that has waited too long
      */
     public BindableService guard(BindableService service, Status rejection) {
+
         ServerInterceptor interceptor =
                 new ServerInterceptor() {
                     @Override
@@ -100,7 +108,12 @@ public final class AdmissionControl implements AutoCloseable {
                                 new Entrance(call, agent.startsWith(UserAgents.COORDINATION));
                         return call.getMethodDescriptor().getType()
                                         == MethodDescriptor.MethodType.UNARY
-                                ? new GuardedCall<>(call, entrance, rejection).start(next, headers)
+                                ? new GuardedCall<>(
+                                                call,
+                                                entrance,
+                                                new MethodOverload(
+                                                        entrance.smallRequests, rejection))
+                                        .start(next, headers)
                                 : Contexts.interceptCall(
                                         Context.current().withValue(ENTRANCE, entrance),
                                         call,
@@ -135,8 +148,9 @@ public final class AdmissionControl implements AutoCloseable {
         long maxBytes = HeapBudget.FORWARDED_REQUESTS.bytes() / 4;
         return new AdmissionQueue(
                 new AdmissionQueue.Limits(
-                        key.isLarge() ? MIN_LARGE_BYTES : MIN_BYTES, maxBytes, MIN_BYTES),
+                        key.isLarge() ? MIN_LARGE_BYTES : MIN_BYTES, maxBytes, RESERVE_BYTES),
                 nanoClock,
+                condition::lagMillis,
                 SWEEPER);
     }
 
@@ -144,12 +158,20 @@ public final class AdmissionControl implements AutoCloseable {
     public final class Entrance {
         private final ServerCall<?, ?> call;
         private final boolean isCoordination;
+        private final AdmissionQueue smallRequests;
         private final InboundCall inbound = InboundCall.current();
         private final Executor loop = loops.current();
 
         private Entrance(ServerCall<?, ?> call, boolean isCoordination) {
             this.call = call;
             this.isCoordination = isCoordination;
+            this.smallRequests = queue(false);
+        }
+
+        private AdmissionQueue queue(boolean isLarge) {
+            return queues.computeIfAbsent(
+                    new QueueKey(call.getMethodDescriptor(), isCoordination, isLarge),
+                    AdmissionControl.this::newQueue);
         }
 
         /**
@@ -162,9 +184,7 @@ public final class AdmissionControl implements AutoCloseable {
                 int requests, long timeoutNanos, AdmissionQueue.Waiter waiter) {
             long bytes = inbound.messageBytes();
             boolean isLarge = bytes >= (requests == 1 ? CongestionWindow.LARGE_BYTES : MIN_BYTES);
-            return queues.computeIfAbsent(
-                            new QueueKey(call.getMethodDescriptor(), isCoordination, isLarge),
-                            AdmissionControl.this::newQueue)
+            return (isLarge ? queue(true) : smallRequests)
                     .newTicket(
                             Objects.requireNonNullElse(
                                     call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR),
@@ -190,25 +210,51 @@ public final class AdmissionControl implements AutoCloseable {
         }
     }
 
+    private final class MethodOverload implements InboundCall.Overload {
+        private final AdmissionQueue queue;
+        private final Status rejection;
+
+        MethodOverload(AdmissionQueue queue, Status rejection) {
+            this.queue = queue;
+            this.rejection = rejection;
+        }
+
+        @Override
+        public boolean isPresent() {
+            return queue.isCongested();
+        }
+
+        @Override
+        public void addWaiting(int calls) {
+            heldCalls.addAndGet(calls);
+        }
+
+        @Override
+        public Status reject() {
+            rejections.increment();
+            return rejection;
+        }
+    }
+
     /** Withholds the handler's demand for the request until the call is admitted. */
     private static final class GuardedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private final Entrance entrance;
-        private final Status rejection;
+        private final InboundCall.Overload overload;
         private final @Nullable Deadline deadline = Context.current().getDeadline();
         private volatile AdmissionQueue.@Nullable Ticket ticket;
         private volatile boolean hasEnded;
         private int demand;
 
-        GuardedCall(ServerCall<Q, R> call, Entrance entrance, Status rejection) {
+        GuardedCall(ServerCall<Q, R> call, Entrance entrance, InboundCall.Overload overload) {
             super(call);
             this.entrance = entrance;
-            this.rejection = rejection;
+            this.overload = overload;
         }
 
         Listener<Q> start(ServerCallHandler<Q, R> handler, Metadata headers) {
             Listener<Q> listener = handler.startCall(this, headers);
             entrance.inbound.awaitRequest(
-                    AdmissionQueue.maxWaitNanos(remainingNanos()), this::enqueue);
+                    InboundCall.maxWaitNanos(remainingNanos()), overload, this::enqueue);
             return new SimpleForwardingServerCallListener<>(listener) {
                 @Override
                 public void onHalfClose() {
@@ -252,8 +298,7 @@ public final class AdmissionControl implements AutoCloseable {
                 return;
             }
             if (!isAdmitted) {
-                entrance.countRejection();
-                close(rejection, InboundCall.retryPushback());
+                close(overload.reject(), InboundCall.retryPushback());
             } else if (entrance.inbound.tryResume()) {
                 super.request(demand);
             }

@@ -1,5 +1,6 @@
 package io.flaredb.server.admission;
 
+import io.flaredb.rpc.memory.InboundCall;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -11,6 +12,7 @@ import java.util.SequencedSet;
 import java.util.TreeSet;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 
 /**
@@ -25,9 +27,6 @@ public final class AdmissionQueue {
 
     /** A slower request stops counting against the limit, because it may wait for a lost region. */
     static final long MAX_HOLD_NANOS = TimeUnit.SECONDS.toNanos(1);
-
-    /** Replaces an absent or later deadline. */
-    static final long MAX_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     /**
      * The bounds of a queue.
@@ -53,6 +52,7 @@ public final class AdmissionQueue {
     private final Limits limits;
     private final LongSupplier nanoClock;
     private final Executor sweeper;
+    private final IntSupplier lagMillis;
 
     // Guarded by this, like the flows and tickets. The memory for open calls bounds their number.
     private final Map<Object, Flow> flows = new HashMap<>();
@@ -67,22 +67,22 @@ public final class AdmissionQueue {
             completedBytes; // decays exponentially, with the target delay as its time constant
     private long nowNanos;
     private long lastTurn;
-    private boolean isSweepScheduled;
+    private volatile boolean isSweepScheduled;
+
+    /**
+     * Above 1 while the event loops lag. Slow requests then mean overload, and not a lost region.
+     */
+    private double slowdown = 1;
 
     /**
      * @param sweeper runs a task after a short delay
      */
-    AdmissionQueue(Limits limits, LongSupplier nanoClock, Executor sweeper) {
+    AdmissionQueue(Limits limits, LongSupplier nanoClock, IntSupplier lagMillis, Executor sweeper) {
+        this.lagMillis = lagMillis;
         this.limits = limits;
         this.nanoClock = nanoClock;
         this.sweeper = sweeper;
         this.nowNanos = nanoClock.getAsLong();
-    }
-
-    /** Returns how long a request may wait. The rest of its timeout is needed to execute it. */
-    public static long maxWaitNanos(long timeoutNanos) {
-        return Math.min(timeoutNanos, MAX_TIMEOUT_NANOS)
-                - Math.min(timeoutNanos / 2, MAX_HOLD_NANOS);
     }
 
     /**
@@ -96,6 +96,11 @@ public final class AdmissionQueue {
         return new Ticket(connection, requests, messageBytes, timeoutNanos, waiter);
     }
 
+    /** Returns whether requests have waited recently. */
+    boolean isCongested() {
+        return isSweepScheduled;
+    }
+
     synchronized int waitingCount() {
         return backlogged.stream().mapToInt(flow -> flow.waiting.size()).sum();
     }
@@ -107,7 +112,8 @@ public final class AdmissionQueue {
     }
 
     private long limitBytes() {
-        return Math.min(limits.maxBytes(), limits.minBytes() + (long) completedBytes);
+        return Math.min(
+                limits.maxBytes(), (long) ((double) limits.minBytes() / slowdown + completedBytes));
     }
 
     private boolean hasCapacityFor(Flow flow) {
@@ -144,8 +150,14 @@ public final class AdmissionQueue {
             isSweepScheduled = false;
             scheduleSweep();
             advanceTime();
+            slowdown =
+                    Math.max(
+                            1,
+                            (double) TimeUnit.MILLISECONDS.toNanos(lagMillis.getAsInt())
+                                    / TARGET_NANOS);
             while (!running.isEmpty()
-                    && nowNanos - running.getFirst().sinceNanos >= MAX_HOLD_NANOS) {
+                    && nowNanos - running.getFirst().sinceNanos
+                            >= (long) (slowdown * MAX_HOLD_NANOS)) {
                 Ticket overdue = running.removeFirst();
                 overdue.count(-overdue.requests);
                 overdue.state = State.OVERDUE;
@@ -279,7 +291,7 @@ public final class AdmissionQueue {
         }
 
         private boolean isLate() {
-            return nowNanos - sinceNanos > maxWaitNanos(timeoutNanos);
+            return nowNanos - sinceNanos > InboundCall.maxWaitNanos(timeoutNanos);
         }
 
         private void start() {

@@ -8,8 +8,8 @@ import io.flaredb.proto.kv.CommandError;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.AdmissionQueue;
 import io.flaredb.server.admission.AdmissionQueue.Ticket;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.region.RegionErrors;
@@ -183,7 +183,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
         for (BatchCommand command : message.getCommandsList()) {
             timeoutNanos = Math.max(timeoutNanos, timeoutNanosOf(command));
         }
-        if (now - arrivalNanos > AdmissionQueue.maxWaitNanos(timeoutNanos)) {
+        if (now - arrivalNanos > InboundCall.maxWaitNanos(timeoutNanos)) {
             dispatchInTime(message, entrance, null, 0, 0);
             return;
         }
@@ -229,7 +229,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
             boolean isLate =
                     ticket == null
                             || queuedNanos
-                                    > AdmissionQueue.maxWaitNanos(
+                                    > InboundCall.maxWaitNanos(
                                             timeoutNanosOf(command) - bufferedNanos);
             if (isLate) {
                 entrance.countRejection();

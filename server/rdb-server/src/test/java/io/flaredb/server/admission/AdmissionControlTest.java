@@ -15,7 +15,10 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.server.rpc.KvService;
+import io.grpc.Context;
+import io.grpc.Deadline;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -23,8 +26,11 @@ import io.grpc.stub.StreamObserver;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
@@ -44,6 +50,7 @@ class AdmissionControlTest {
     private final AtomicInteger decodedPuts = new AtomicInteger();
     private final CompletableFuture<Boolean> gate = new CompletableFuture<>();
     private final List<ManagedChannel> channels = new ArrayList<>();
+    private final List<Deadline> deadlines = new CopyOnWriteArrayList<>();
     private final EventLoops loops = new EventLoops();
     private final ServerEnvironment environment =
             ServerEnvironment.DEFAULT.withClock(new TimeSource(() -> 0, nanos::get));
@@ -62,6 +69,7 @@ class AdmissionControlTest {
         @Override
         public void rawPut(RawPutRequest request, StreamObserver<RawPutResponse> out) {
             decodedPuts.incrementAndGet();
+            Optional.ofNullable(Context.current().getDeadline()).ifPresent(deadlines::add);
             gate.thenRun(() -> {
                 out.onNext(RawPutResponse.getDefaultInstance());
                 out.onCompleted();
@@ -109,7 +117,7 @@ class AdmissionControlTest {
 
     @Test
     void callThatHasWaitedTooLongIsRejectedWithoutEffect() {
-        nanos.addAndGet(AdmissionQueue.MAX_TIMEOUT_NANOS);
+        nanos.addAndGet(InboundCall.MAX_TIMEOUT_NANOS);
         await().until(() -> flood.stream().filter(Future::isDone).count() == flood.size() - LIMIT);
         assertThat(flood)
                 .filteredOn(Future::isDone)
@@ -118,6 +126,17 @@ class AdmissionControlTest {
                                 .hasMessageContaining(
                                         "RESOURCE_EXHAUSTED: the request had no effect"));
         assertThat(decodedPuts).hasValue(LIMIT);
+    }
+
+    @Test
+    void waitCountsAgainstTheDeadline() {
+        Future<?> call = put(flooder.withDeadlineAfter(Duration.ofSeconds(50)), 1).getFirst();
+        await().until(() -> admission.waitingCount() == flood.size() + 1 - LIMIT);
+        nanos.addAndGet(TimeUnit.SECONDS.toNanos(20));
+        gate.complete(true);
+
+        assertThat(call).succeedsWithin(TIMEOUT);
+        assertThat(deadlines.getFirst().timeRemaining(TimeUnit.SECONDS)).isLessThanOrEqualTo(30);
     }
 
     @Test

@@ -22,6 +22,7 @@ class AdmissionQueueTest {
     private final List<String> admitted = new ArrayList<>();
     private final List<String> rejected = new ArrayList<>();
     private long nanos;
+    private int lagMillis;
     private AdmissionQueue queue = queue(4, 4, 0);
 
     @Test
@@ -95,6 +96,17 @@ class AdmissionQueueTest {
     }
 
     @Test
+    void laggingServerAdmitsLessInsteadOfPassingSlowRequests() {
+        send("client", 20, 60_000);
+        lagMillis = 800;
+
+        advance(2_000);
+        started.remove().cancel();
+
+        assertThat(admitted).hasSize(4);
+    }
+
+    @Test
     void cancelledRequestLeavesTheQueue() {
         send("first", 4, 5_000);
         send("gone", 5_000).cancel();
@@ -108,6 +120,7 @@ class AdmissionQueueTest {
         return new AdmissionQueue(
                 new AdmissionQueue.Limits(min * UNIT, max * UNIT, reserve * UNIT),
                 () -> nanos,
+                () -> lagMillis,
                 sweeps::add);
     }
 

@@ -1,0 +1,251 @@
+package io.flaredb.rpc.memory;
+
+import com.google.common.primitives.Longs;
+import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBufUtil;
+import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Headers;
+import io.grpc.netty.shaded.io.netty.util.AsciiString;
+import java.io.ByteArrayOutputStream;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.SequencedSet;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Keeps the new calls of one method and connection as HTTP/2 frames while earlier ones are
+ * {@linkplain InboundCall#suspend suspended}. Starting a gRPC call costs a third of a put, so a
+ * flood would otherwise take the CPU with calls that are only rejected. Confined to the
+ * connection's event loop.
+ */
+final class CallBacklog {
+    private static final int MAX_SUSPENDED = 2;
+    private static final int STARTS_PER_TASK = 64;
+    private static final long SWEEP_MILLIS = 50;
+
+    /** Counting in steps keeps most frames from taking the pool's lock. */
+    private static final int STEP_BYTES = 8 << 10;
+
+    private static final AsciiString TIMEOUT = AsciiString.of("grpc-timeout");
+
+    /** The units of that header, in the order of {@link TimeUnit}. */
+    private static final String UNITS = "numSMH";
+
+    /** The HTTP/2 stream of a held call. */
+    interface HeldStream {
+        /** Passes the frames to gRPC. */
+        void start(Http2Headers headers, ByteBuf data, boolean isComplete);
+
+        void reject(Status status);
+    }
+
+    private final Channel channel;
+    private final InboundCall.Overload overload;
+    private final LongSupplier nanoClock;
+    private final Function<Runnable, Reservation> reservations;
+    private final SequencedSet<HeldCall> held = new LinkedHashSet<>(); // oldest first
+    private Reservation memory;
+    private long heldBytes;
+    private long reservedBytes;
+    private long nextExpiryNanos;
+    private int suspended;
+    private boolean isStartScheduled;
+    private boolean isSweepScheduled;
+
+    /**
+     * @param reservations returns a reservation that has the given eviction handler
+     */
+    CallBacklog(
+            Channel channel,
+            InboundCall.Overload overload,
+            LongSupplier nanoClock,
+            Function<Runnable, Reservation> reservations) {
+        this.channel = channel;
+        this.overload = overload;
+        this.nanoClock = nanoClock;
+        this.reservations = reservations;
+        this.memory = reservations.apply(this::onEvicted);
+    }
+
+    boolean holdsNewCalls() {
+        return overload.isPresent() || !held.isEmpty();
+    }
+
+    void onSuspended() {
+        suspended++;
+    }
+
+    void onResumed() {
+        suspended--;
+        scheduleStart();
+    }
+
+    /** Returns null if there is no memory for the call, which has then been rejected. */
+    @Nullable HeldCall hold(HeldStream stream, Http2Headers headers, int bytes) {
+        HeldCall call = new HeldCall(stream, headers);
+        if (held.isEmpty() || call.expiryNanos - nextExpiryNanos < 0) {
+            nextExpiryNanos = call.expiryNanos;
+        }
+        held.add(call);
+        overload.addWaiting(1);
+        scheduleStart();
+        scheduleSweep();
+        return call.tryCharge(bytes) ? call : null;
+    }
+
+    private void scheduleStart() {
+        if (!isStartScheduled
+                && suspended < MAX_SUSPENDED
+                && !held.isEmpty()
+                && channel.isActive()) {
+            isStartScheduled = true;
+            channel.eventLoop().execute(this::startCalls);
+        }
+    }
+
+    /**
+     * If the backlog is too long for the timeouts, the oldest call would start too late to succeed.
+     */
+    private void startCalls() {
+        for (int i = 0; i < STARTS_PER_TASK && suspended < MAX_SUSPENDED && !held.isEmpty(); i++) {
+            long now = nanoClock.getAsLong();
+            HeldCall oldest = held.getFirst();
+            boolean isStale = now - oldest.arrivalNanos > oldest.expiryNanos - now;
+            (isStale ? held.getLast() : oldest).start(now);
+        }
+        channel.flush();
+        isStartScheduled = false;
+        scheduleStart();
+    }
+
+    private void scheduleSweep() {
+        if (!isSweepScheduled && !held.isEmpty()) {
+            isSweepScheduled = true;
+            channel.eventLoop().schedule(this::sweep, SWEEP_MILLIS, TimeUnit.MILLISECONDS);
+        }
+    }
+
+    private void sweep() {
+        isSweepScheduled = false;
+        long now = nanoClock.getAsLong();
+        if (now - nextExpiryNanos >= 0) {
+            long minRemainingNanos = InboundCall.MAX_TIMEOUT_NANOS;
+            for (HeldCall call : List.copyOf(held)) {
+                if (now - call.expiryNanos >= 0) {
+                    call.reject();
+                } else {
+                    minRemainingNanos = Math.min(minRemainingNanos, call.expiryNanos - now);
+                }
+            }
+            nextExpiryNanos = now + minRemainingNanos;
+            channel.flush();
+        }
+        scheduleSweep();
+    }
+
+    /** Gives up the newer half of the calls. */
+    private void onEvicted() {
+        memory = reservations.apply(this::onEvicted);
+        long keptBytes = memory.tryResize(heldBytes / 2) ? heldBytes / 2 : 0;
+        reservedBytes = keptBytes;
+        while (heldBytes > keptBytes) {
+            held.getLast().reject();
+        }
+        channel.flush();
+    }
+
+    /**
+     * Returns {@link Long#MAX_VALUE} if the header is absent or malformed. gRPC reports the latter.
+     */
+    private static long timeoutNanosOf(Http2Headers headers) {
+        String text = Objects.toString(headers.get(TIMEOUT), "");
+        int digits = text.length() - 1;
+        int unit = digits < 1 ? -1 : UNITS.indexOf(text.charAt(digits));
+        Long amount = unit < 0 ? null : Longs.tryParse(text.substring(0, digits));
+        return amount == null || amount < 0
+                ? Long.MAX_VALUE
+                : TimeUnit.values()[unit].toNanos(amount);
+    }
+
+    /** A call that gRPC has not seen. The stream's flow-control window bounds its data. */
+    final class HeldCall {
+        private final HeldStream stream;
+        private final Http2Headers headers;
+        private final long arrivalNanos = nanoClock.getAsLong();
+        private final long timeoutNanos;
+        private final long expiryNanos;
+        private final ByteArrayOutputStream data = new ByteArrayOutputStream(0);
+        private boolean isComplete;
+        private int bytes;
+
+        private HeldCall(HeldStream stream, Http2Headers headers) {
+            this.stream = stream;
+            this.headers = headers;
+            this.timeoutNanos = timeoutNanosOf(headers);
+            this.expiryNanos = arrivalNanos + InboundCall.maxWaitNanos(timeoutNanos);
+        }
+
+        void append(ByteBuf frame, boolean isLast) {
+            if (tryCharge(frame.readableBytes())) {
+                data.writeBytes(ByteBufUtil.getBytes(frame));
+                isComplete = isLast;
+            }
+        }
+
+        private boolean tryCharge(int addedBytes) {
+            bytes += addedBytes;
+            heldBytes += addedBytes;
+            if (heldBytes <= reservedBytes) {
+                return true;
+            }
+            if (!memory.tryResize(heldBytes + STEP_BYTES)) {
+                reject();
+                return false;
+            }
+            reservedBytes = heldBytes + STEP_BYTES;
+            return true;
+        }
+
+        private void start(long now) {
+            if (now - expiryNanos >= 0) {
+                reject();
+                return;
+            }
+            discard();
+            if (timeoutNanos < TimeUnit.DAYS.toNanos(1)) { // the header has at most eight digits
+                headers.remove(TIMEOUT);
+                headers.add(
+                        TIMEOUT,
+                        AsciiString.of(
+                                TimeUnit.NANOSECONDS.toMillis(timeoutNanos - (now - arrivalNanos))
+                                        + "m"));
+            }
+            stream.start(headers, Unpooled.wrappedBuffer(data.toByteArray()), isComplete);
+        }
+
+        private void reject() {
+            discard();
+            stream.reject(overload.reject());
+        }
+
+        /** Idempotent. */
+        void discard() {
+            if (!held.remove(this)) {
+                return;
+            }
+            overload.addWaiting(-1);
+            heldBytes -= bytes;
+            if (heldBytes == 0 || reservedBytes - heldBytes > 2 * STEP_BYTES) {
+                reservedBytes = heldBytes;
+                var _ = memory.tryResize(heldBytes);
+            }
+        }
+    }
+}
