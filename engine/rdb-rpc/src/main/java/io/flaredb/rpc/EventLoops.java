@@ -17,7 +17,10 @@ import java.util.concurrent.TimeUnit;
  * servers have their own loops, so that clients cannot delay a heartbeat. Thread-safe.
  */
 public final class EventLoops implements AutoCloseable {
-    private static final int LOOPS = Math.max(1, Runtime.getRuntime().availableProcessors() / 2);
+    /**
+     * More loops would make batches smaller, and take turns on the CPU from Raft and the collector.
+     */
+    private static final int LOOPS = Math.max(1, Runtime.getRuntime().availableProcessors() - 1);
 
     private static final long CLOSE_SECONDS = 5;
 

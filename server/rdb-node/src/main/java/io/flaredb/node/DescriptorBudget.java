@@ -26,7 +26,7 @@ public record DescriptorBudget(
     /** The PD's metadata is so small that its RocksDB instances never use their shares. */
     private static final int PD_STORAGE_FILES = 24;
 
-    /** Per core, a server has two event loops with two descriptors each. */
+    /** Per core, a server has at most two event loops with two descriptors each. */
     private static final int SERVER_FILES_PER_CORE = 4;
 
     /** The event loops of a store's outgoing connections. */

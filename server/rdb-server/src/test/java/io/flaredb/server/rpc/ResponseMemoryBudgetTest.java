@@ -56,7 +56,7 @@ class ResponseMemoryBudgetTest {
     @Test
     void slowStreamExhaustsSharedBudgetUntilClientReads() {
         slow.ready = false;
-        slowStream.send(large());
+        slowStream.send(large(), null);
         assertThat(other.hasResponseCapacity()).isFalse();
 
         slow.ready = true;
@@ -69,13 +69,13 @@ class ResponseMemoryBudgetTest {
     @ValueSource(booleans = {true, false})
     void closedStreamReleasesBudgetIncludingLateResponses(boolean byClient) {
         slow.ready = false;
-        slowStream.send(large());
+        slowStream.send(large(), null);
         assertThat(other.hasResponseCapacity()).isFalse();
 
         (byClient ? slow.onCancel : slow.onClose).run(); // onClose: gRPC ended the call
 
         assertThat(other.hasResponseCapacity()).isTrue();
-        slowStream.send(large());
+        slowStream.send(large(), null);
         assertThat(other.hasResponseCapacity()).isTrue();
     }
 
