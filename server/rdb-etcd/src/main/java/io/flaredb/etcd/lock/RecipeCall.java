@@ -47,7 +47,7 @@ final class RecipeCall {
     private final EtcdLeaseService leases;
     private final EtcdWatchDispatcher watches;
     private final RequestContext context;
-    private final RequestContext readContext;
+    private final RequestContext abortableContext;
     private final RecipeMemory memory;
     private final Runnable releaseAdmission = AdmissionControl.earlyRelease();
     private final AtomicReference<@Nullable Status> abortStatus = new AtomicReference<>();
@@ -68,7 +68,7 @@ final class RecipeCall {
         this.memory = memory;
         this.context =
                 new CompositeCall(caller, logName, Context.current().getDeadline(), () -> false);
-        this.readContext =
+        this.abortableContext =
                 new CompositeCall(
                         caller,
                         logName,
@@ -127,14 +127,18 @@ final class RecipeCall {
         return join(kv.txn(request.build(), context).thenCompose(KvResponse::toMessage));
     }
 
+    /** An abort ends the retries, which could otherwise release a later lock of the same lease. */
     DeleteRangeResponse delete(ByteString key) {
         return join(
-                kv.deleteRange(DeleteRangeRequest.newBuilder().setKey(key).build(), context)
+                kv.deleteRange(
+                                DeleteRangeRequest.newBuilder().setKey(key).build(),
+                                abortableContext)
                         .thenCompose(KvResponse::toMessage));
     }
 
     RangeResponse range(RangeRequest.Builder request) {
-        var response = kv.range(request.build(), readContext).thenCompose(KvResponse::toMessage);
+        var response =
+                kv.range(request.build(), abortableContext).thenCompose(KvResponse::toMessage);
         await(response);
         hold(join(response).getSerializedSize());
         return join(response);

@@ -10,6 +10,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.etcd.EtcdRequests;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.CampaignRequest;
 import io.flaredb.etcd.proto.CampaignResponse;
 import io.flaredb.etcd.proto.ElectionGrpc;
@@ -36,6 +37,7 @@ import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
 import io.grpc.ManagedChannel;
+import io.grpc.Status;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -156,6 +158,34 @@ class LockAndElectionTest {
                     .hasMessageContaining("too many requests");
             channel.shutdownNow();
         }
+    }
+
+    /** A late attempt could release the next lock of the same lease, which has the same key. */
+    @Test
+    void cancelledUnlockStartsNoAttempt() throws Exception {
+        StoreServer store = keySpace.cluster().store();
+        var client =
+                new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        var binder =
+                new CallBinder(new EventLoops(), store.responseBudget(), EtcdRequestLimits.DEFAULT);
+        var holder = result(lock(keySpace.channel(), "cancel", 0x38));
+        try (var watches =
+                new EtcdWatchDispatcher(
+                        client, store.node().watches().resources(), EtcdWatchLimits.DEFAULT)) {
+            var call =
+                    new RecipeCall(
+                            new EtcdKvService(client, binder),
+                            new EtcdLeaseService(client, binder),
+                            watches,
+                            CallerIdentity.current(),
+                            "EtcdUnlock",
+                            new RecipeMemory(1));
+            call.abort(Status.CANCELLED);
+
+            assertThatThrownBy(() -> call.delete(holder.getKey()))
+                    .isInstanceOf(EtcdException.class);
+        }
+        awaitKeys("cancel/38", 1);
     }
 
     @Test
