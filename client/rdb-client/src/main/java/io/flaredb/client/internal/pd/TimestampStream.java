@@ -5,6 +5,7 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.AttemptTimeouts;
 import io.flaredb.client.internal.retry.Backoff;
+import io.flaredb.client.internal.retry.OutageBackoff;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.transport.CallFailedException;
@@ -68,6 +69,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
 
     private final PdConnection connection;
     private final Timer timer;
+    private final OutageBackoff outage = new OutageBackoff();
     private final List<ClientInterceptor> interceptors;
 
     @GuardedBy("this")
@@ -248,6 +250,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             if (error == null) {
                 maxTimestamp = response.getFirst() + response.getCount() - 1;
                 backoff = RetryLoop.newBackoff();
+                outage.onSuccess();
                 timedOutAttempts = 0;
                 lastFailure = "";
                 distributing = true;
@@ -340,7 +343,11 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                 timedOutAttempts++;
             }
             lastFailure = String.valueOf(error.getMessage());
-            backoffNanos = backoff.nextDelayNanos();
+            long limitNanos =
+                    waiting.isEmpty() ? 0 : AttemptTimeouts.nanos(waiting.element().deadline(), 0);
+            backoffNanos =
+                    backoff.nextDelayNanos()
+                            + Math.min(limitNanos, outage.onFailure(System.nanoTime()));
             backingOff = retryable;
             if (!retryable) {
                 rejected.addAll(waiting);

@@ -91,12 +91,15 @@ final class RemoteWatchTransport implements WatchTransport {
     @Override
     public CompletableFuture<RegionStream> open(
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
-        return retry.run(deadline, () -> locator.find(key, deadline))
-                .thenCompose(route ->
-                        limiter.open(
-                                route.regionId(),
-                                deadline,
-                                () -> openWithRetries(key, request, deadline)));
+        // The retry loop would take a cached route for the end of an outage.
+        Route cached = locator.findCached(key);
+        CompletableFuture<Route> found =
+                cached != null
+                        ? CompletableFuture.completedFuture(cached)
+                        : retry.run(deadline, () -> locator.find(key, deadline));
+        return found.thenCompose(route ->
+                limiter.open(
+                        route.regionId(), deadline, () -> openWithRetries(key, request, deadline)));
     }
 
     private CompletableFuture<RegionStream> openWithRetries(
@@ -128,7 +131,7 @@ final class RemoteWatchTransport implements WatchTransport {
         long spentNanos = Math.max(0, deadline.timeoutNanos() - remainingNanos);
         long boundNanos =
                 Math.min(MAX_BACKOFF_NANOS, Math.min(spentNanos, remainingNanos) / BACKOFF_DIVISOR);
-        return new Backoff(boundNanos, boundNanos).nextDelayNanos();
+        return Backoff.jitter(boundNanos);
     }
 
     /** Opens one stream. Attempts are not hedged, because each counts against a store's limit. */

@@ -30,6 +30,11 @@ public final class Backoff {
     public long nextDelayNanos() {
         long bound = nextNanos;
         nextNanos = Math.min(maxNanos, bound * 2);
+        return jitter(bound);
+    }
+
+    /** Returns a random value between half of a bound and the full bound. */
+    public static long jitter(long bound) {
         return bound / 2 + ThreadLocalRandom.current().nextLong(bound / 2 + 1);
     }
 }

@@ -34,6 +34,7 @@ public final class RetryLoop implements AutoCloseable {
 
     private final Timer timer;
     private final ClientMetrics metrics;
+    private final OutageBackoff clientOutage = new OutageBackoff(); // spans successive operations
     private volatile boolean closed;
 
     public RetryLoop(Timer timer) {
@@ -138,6 +139,7 @@ public final class RetryLoop implements AutoCloseable {
         private final Deadline deadline;
         private final Function<AttemptContext, CompletableFuture<A>> attempt;
         private final ResultMapper<A, R> mapper;
+        private @Nullable OutageBackoff ownOutage; // continues while other regions are available
         private int immediateRetries; // immediate retries since the last backoff
         // superseded attempts still in flight
         private final AtomicInteger superseded = new AtomicInteger();
@@ -188,6 +190,7 @@ public final class RetryLoop implements AutoCloseable {
 
         private void onAttemptComplete(A value, @Nullable Throwable error) {
             if (error == null) {
+                clientOutage.onSuccess();
                 succeed(value);
                 return;
             }
@@ -257,7 +260,8 @@ public final class RetryLoop implements AutoCloseable {
                 return;
             }
             // The backoff adds jitter for clients that were given the same minimum delay.
-            long delayNanos = failed.minDelayNanos() + backoff.nextDelayNanos();
+            long delayNanos =
+                    Math.max(failed.minDelayNanos(), outageDelayNanos()) + backoff.nextDelayNanos();
             if (!hasTimeAfter(delayNanos)) {
                 // The previous failure is more informative than an attempt that the deadline
                 // interrupted.
@@ -267,6 +271,16 @@ public final class RetryLoop implements AutoCloseable {
                 previousFailure = failed;
                 timer.after(delayNanos, () -> resumeAfterBackoff(failed));
             }
+        }
+
+        /** Shrinks towards the deadline, so that the operation can use its whole timeout. */
+        private long outageDelayNanos() {
+            if (ownOutage == null) {
+                ownOutage = new OutageBackoff();
+            }
+            long now = System.nanoTime();
+            long nanos = Math.max(ownOutage.onFailure(now), clientOutage.onFailure(now));
+            return Math.min(nanos, (deadline.remainingNanos() - MIN_ATTEMPT_NANOS) / 2);
         }
 
         private void giveUp(RetryableException reason) {
