@@ -30,7 +30,7 @@
 #   4  no violation was found, but the check of some keys was inconclusive
 set -euo pipefail
 
-known_faults="kill pause power partition closed-port client-partition clock disk-full io-error flip transfer membership snapshot compact split pd lose decommission rotate"
+known_faults="kill pause power partition closed-port client-partition clock disk-full io-error flip transfer membership snapshot compact split pd lose decommission flood rotate"
 seed=$(($(date +%s%N) / 1000)) minutes=6 faults=all servers=3 regions=4 clients=4 rate=400 reads= tls= report=
 
 usage() {

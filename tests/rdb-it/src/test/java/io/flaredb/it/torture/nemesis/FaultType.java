@@ -47,6 +47,8 @@ public enum FaultType {
     LOSE,
     /** Decommissions a node. */
     DECOMMISSION,
+    /** Overloads all nodes with writes through the native API and the etcd API. */
+    FLOOD,
     /** Replaces the CA, all certificates and the token. Needs {@code --tls}. */
     ROTATE;
 
@@ -71,6 +73,7 @@ public enum FaultType {
             case PD -> new PdFault();
             case LOSE -> new NodeLossFault();
             case DECOMMISSION -> new DecommissionFault();
+            case FLOOD -> new FloodFault();
             case ROTATE -> new RotateFault();
         };
     }
@@ -89,6 +92,7 @@ public enum FaultType {
                     PD,
                     LOSE,
                     DECOMMISSION,
+                    FLOOD,
                     ROTATE ->
                     Optional.empty();
             case PARTITION, CLOSED_PORT, CLIENT_PARTITION -> VirtualNetwork.missingPrerequisite();
