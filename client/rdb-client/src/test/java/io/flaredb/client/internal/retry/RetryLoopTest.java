@@ -254,6 +254,29 @@ class RetryLoopTest {
         assertThat(Futures.failureOf(rejected)).hasMessage("full");
     }
 
+    @Test
+    void backoffGrowsAcrossTheOperationsOfOneOutage() {
+        AtomicInteger attempts = new AtomicInteger();
+        try (Timer ownTimer = new Timer("outage")) {
+            RetryLoop outage = new RetryLoop(ownTimer);
+            for (int seconds : new int[] {4, 1}) {
+                attempts.set(0);
+                outage.run(
+                                Deadline.after(Duration.ofSeconds(seconds)),
+                                () -> {
+                                    attempts.incrementAndGet();
+                                    return CompletableFuture.failedFuture(
+                                            new RetryableException("down"));
+                                })
+                        .exceptionally(error -> error)
+                        .join();
+            }
+        }
+
+        assertThat(attempts)
+                .hasValueLessThanOrEqualTo(12); // the first second of an outage has 14 or more
+    }
+
     private static RetryableException longBackoff() {
         return new RetryableException("busy", TimeUnit.SECONDS.toNanos(20), null);
     }
