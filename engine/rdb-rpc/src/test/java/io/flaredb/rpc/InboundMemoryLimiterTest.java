@@ -91,9 +91,9 @@ class InboundMemoryLimiterTest {
     void largeRequestsOfADelayedCallWaitAtTheClient() {
         maxWait = Duration.ofHours(1);
         List<Responses> calls = IntStream.range(0, 12).mapToObj(i -> call(LARGE)).toList();
-        await().until(() -> received.get() == CAPACITY);
+        await().until(() -> received.get() == CAPACITY / 2);
         call(SMALL);
-        await().until(() -> received.get() == CAPACITY + 1);
+        await().until(() -> received.get() == CAPACITY / 2 + 1);
 
         slow.gate.countDown();
 
@@ -103,7 +103,13 @@ class InboundMemoryLimiterTest {
     @Test
     void pausedUploadIsRejectedAfterItsWait() {
         maxWait = Duration.ZERO;
-        assertThat(fill(6)).filteredOn(Responses::isRetryable).hasSize(6 - CAPACITY);
+        IntStream.range(0, CAPACITY / 2).forEach(i -> call(LARGE));
+        await().until(() -> received.get() == CAPACITY / 2);
+
+        Responses excess = call(LARGE);
+
+        assertThat(excess.end().getCode()).isEqualTo(Status.Code.RESOURCE_EXHAUSTED);
+        assertThat(excess.isRetryable()).isTrue();
     }
 
     @Test

@@ -85,6 +85,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     private volatile GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
     private volatile RaftConfiguration members = RaftConfiguration.UNKNOWN;
     private volatile boolean onlyVoter; // no election can succeed without this replica's vote
+    private volatile long leaderKnownNanos = System.nanoTime();
     private volatile long leaderSinceNanos; // when this replica last became the leader
     private volatile @Nullable Node node; // null before the start and after close
     // completes when the group is closed
@@ -589,9 +590,17 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         if (state.role() == GroupState.Role.FAILED) {
             return;
         }
+        if (state.leader() != null) {
+            leaderKnownNanos = System.nanoTime();
+        }
         state = next;
         transfers.onStateChanged(next);
         listeners.forEach(listener -> listener.stateChanged(next));
+    }
+
+    /** Returns for how long this replica has known no leader. */
+    public long leaderlessNanos() {
+        return state.leader() == null ? System.nanoTime() - leaderKnownNanos : 0;
     }
 
     /** Called when this replica has become the leader and its configuration is committed. */

@@ -160,8 +160,8 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     }
 
     /**
-     * Returns the lag in the last heartbeat of a replica's leader, or 0 if its stream has ended, as
-     * after a crash.
+     * Returns the higher lag of this store and a replica's leader, or 0 if the leader's stream has
+     * ended, as after a crash.
      */
     public int leaderLagMillis(String groupId) {
         InboundGroup group = groups.get(groupId);
@@ -300,7 +300,8 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
             RaftMessageValidator.validateRequest(request, group.replica());
             if (request instanceof AppendEntriesRequest append && FrameTypes.isHeartbeat(append)) {
                 int lag = frame.getLagMs();
-                group.leaderLagMillis().set(() -> out.hasEnded() ? 0 : lag);
+                group.leaderLagMillis()
+                        .set(() -> out.hasEnded() ? 0 : Math.max(lag, lagMillis.getAsInt()));
             }
             switch (frame.getType()) {
                 case FRAME_TYPE_APPEND_ENTRIES ->

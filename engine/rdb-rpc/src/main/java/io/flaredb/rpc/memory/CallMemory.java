@@ -31,6 +31,9 @@ final class CallMemory implements InboundCall {
     /** Messages up to this size may exceed the limit, so larger ones cannot starve them. */
     private static final int LARGE_BYTES = 512 << 10;
 
+    /** A stream that delivers this much without waiting gets as much more window. */
+    private static final int FAST_STREAM_BYTES = 1 << 20;
+
     private static final int PREFIX_BYTES = 5;
 
     /** The heap size of a buffered frame, without its content. */
@@ -108,6 +111,9 @@ final class CallMemory implements InboundCall {
 
     private boolean hasGrownWindow;
     private long deliveredBytes;
+    private long decodedBytes; // of a stream's last message
+    private long retainedBytes;
+    private long bytesSinceWait;
     private long callBytes;
     private int prefixPosition;
     private long messageBytes;
@@ -185,7 +191,12 @@ final class CallMemory implements InboundCall {
 
     private boolean tryStartUpload(boolean canWait) {
         isCounted = true;
-        if (!messages.tryResize(heldBytes, messageLimit(), canWait)) {
+        // Requests that can wait leave room for those that other stores have admitted.
+        long limit =
+                onReceived == null
+                        ? messageLimit()
+                        : Math.clamp(2 * heldBytes, messageLimit() / 2, messageLimit());
+        if (!messages.tryResize(heldBytes, limit, canWait)) {
             return false;
         }
         reservedBytes = heldBytes;
@@ -335,6 +346,12 @@ final class CallMemory implements InboundCall {
             return;
         }
         deliveredBytes = wireBytes;
+        decodedBytes = 0;
+        bytesSinceWait += wireBytes;
+        if (!hasGrownWindow && bytesSinceWait > FAST_STREAM_BYTES) {
+            hasGrownWindow = true;
+            transport.growWindow(FAST_STREAM_BYTES);
+        }
         heldBytes -= PREFIX_BYTES + wireBytes;
         fragmentBytes = 0;
         // A frame with many small messages takes the pool's lock only once.
@@ -343,7 +360,24 @@ final class CallMemory implements InboundCall {
         }
     }
 
+    @Override
+    public void retainDelivered() {
+        bytesSinceWait = 0;
+        retainedBytes = deliveredBytes + decodedBytes;
+        heldBytes += retainedBytes;
+        if (!tryReserveMessages()) { // gRPC is delivering the message now
+            channel.eventLoop().execute(() -> fail(tooManyMessages()));
+        }
+    }
+
+    @Override
+    public void releaseDelivered() {
+        heldBytes -= retainedBytes;
+        var _ = tryReserveMessages();
+    }
+
     void addDecoded(long decodedBytes) {
+        this.decodedBytes += decodedBytes;
         if (type.clientSendsOneMessage()) {
             heldBytes += decodedBytes;
             if ((isExecuted && type == MethodType.UNARY && !messages.tryPin())

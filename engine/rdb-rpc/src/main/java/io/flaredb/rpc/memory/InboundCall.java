@@ -35,7 +35,7 @@ public interface InboundCall {
     /** Returns the call that is starting. */
     static InboundCall current() {
         CallMemory memory = InboundMemoryLimiter.currentCall();
-        return memory == null ? new InboundCall() {} : memory;
+        return memory == null ? (InboundCall) ResponseWriter.OF_OTHER_TRANSPORT.get() : memory;
     }
 
     /** Returns the trailers of a call that had no effect and may be retried. */
@@ -53,15 +53,21 @@ public interface InboundCall {
     }
 
     /** Returns the size of a single request, or of a stream's last delivered message. */
-    default long messageBytes() {
-        return 0;
-    }
+    long messageBytes();
 
     /**
      * Allows the eviction of a call whose request has been received, until {@link #tryResume}.
      * Meanwhile, the connection's further calls of the method wait before gRPC starts them.
      */
     default void suspend() {}
+
+    /**
+     * Counts a stream's last message until {@link #releaseDelivered}. The stream fails if there is
+     * no memory.
+     */
+    default void retainDelivered() {}
+
+    default void releaseDelivered() {}
 
     /** Returns false if the call has been evicted. */
     default boolean tryResume() {

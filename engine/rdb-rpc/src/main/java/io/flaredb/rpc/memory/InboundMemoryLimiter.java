@@ -45,8 +45,7 @@ public final class InboundMemoryLimiter {
     /** The approximate heap size of a decoded field or list element, without its content. */
     private static final int DECODED_FIELD_BYTES = 48;
 
-    // The smallest and largest windows that gRPC would choose.
-    private static final int CLIENT_STREAM_WINDOW_BYTES = 1 << 20;
+    private static final int CLIENT_STREAM_WINDOW_BYTES = 192 << 10;
     private static final int PEER_STREAM_WINDOW_BYTES = 8 << 20;
 
     private static final Attributes.Key<Http2Guard> GUARD = Attributes.Key.create("http2-guard");

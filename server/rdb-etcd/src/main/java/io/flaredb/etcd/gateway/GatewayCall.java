@@ -4,6 +4,7 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.memory.ResponseWriter;
 import io.grpc.Attributes;
 import io.grpc.Context;
@@ -32,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * <p>A service may call it from any thread. The listener runs on the connection's event loop, which
  * also owns the fields that are not volatile.
  */
-final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter {
+final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter, InboundCall {
     private static final Logger LOG = LoggerFactory.getLogger(GatewayCall.class);
 
     /** The default of gRPC. */
@@ -243,6 +244,11 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
         } catch (RejectedExecutionException e) {
             // The server has stopped and closed the connection.
         }
+    }
+
+    @Override
+    public long messageBytes() {
+        return body.sizeBytes();
     }
 
     @Override

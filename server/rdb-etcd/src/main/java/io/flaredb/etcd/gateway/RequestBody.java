@@ -108,4 +108,8 @@ final class RequestBody {
         reader = null;
         bytes = new ByteArrayOutputStream(0);
     }
+
+    long sizeBytes() {
+        return expectedBytes;
+    }
 }

@@ -135,7 +135,13 @@ public final class AdmissionControl implements AutoCloseable {
      */
     public static Runnable earlyRelease() {
         AdmissionQueue.Ticket ticket = TICKET.get();
-        return ticket == null ? () -> {} : () -> ticket.complete(1);
+        return ticket == null ? () -> {} : ticket::cancel;
+    }
+
+    /** Returns whether the current unary call would delay others if it waited for a long time. */
+    public static boolean isQueueBlocked() {
+        AdmissionQueue.Ticket ticket = TICKET.get();
+        return ticket != null && ticket.isQueueBlocked();
     }
 
     @Override
@@ -199,6 +205,10 @@ public final class AdmissionControl implements AutoCloseable {
                                     // The server has stopped and closed the connection.
                                 }
                             });
+        }
+
+        public InboundCall inbound() {
+            return inbound;
         }
 
         public long nanoTime() {

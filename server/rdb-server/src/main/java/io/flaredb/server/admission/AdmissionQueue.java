@@ -41,6 +41,8 @@ public final class AdmissionQueue {
         void onDecision(boolean isAdmitted);
     }
 
+    private static final long BLOCKED_NANOS = TimeUnit.SECONDS.toNanos(10);
+
     private enum State {
         NEW,
         WAITING,
@@ -67,6 +69,7 @@ public final class AdmissionQueue {
             completedBytes; // decays exponentially, with the target delay as its time constant
     private long nowNanos;
     private long lastTurn;
+    private volatile long blockedUntilNanos;
     private volatile boolean isSweepScheduled;
 
     /**
@@ -83,6 +86,7 @@ public final class AdmissionQueue {
         this.nanoClock = nanoClock;
         this.sweeper = sweeper;
         this.nowNanos = nanoClock.getAsLong();
+        this.blockedUntilNanos = nowNanos;
     }
 
     /**
@@ -161,6 +165,7 @@ public final class AdmissionQueue {
                 Ticket overdue = running.removeFirst();
                 overdue.count(-overdue.requests);
                 overdue.state = State.OVERDUE;
+                blockedUntilNanos = nowNanos + BLOCKED_NANOS;
             }
             for (Flow flow : backlogged) {
                 for (Ticket ticket : flow.waiting) {
@@ -254,6 +259,16 @@ public final class AdmissionQueue {
         /** Leaves the queue, or frees the remaining capacity. Idempotent. */
         public void cancel() {
             release(Integer.MAX_VALUE, false);
+        }
+
+        /** Frees the capacity of requests that have not been served. */
+        public void cancel(int unserved) {
+            release(unserved, false);
+        }
+
+        /** Returns whether requests have recently waited behind overdue ones. */
+        boolean isQueueBlocked() {
+            return nanoClock.getAsLong() - blockedUntilNanos < 0;
         }
 
         private void release(int maxRequests, boolean wereServed) {

@@ -885,4 +885,9 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private static Bytes bytes(ByteString key) {
         return Bytes.wrap(key.toByteArray());
     }
+
+    long leaderlessNanos() {
+        RaftGroup<ApplyResult> running = group;
+        return running == null ? 0 : running.leaderlessNanos();
+    }
 }

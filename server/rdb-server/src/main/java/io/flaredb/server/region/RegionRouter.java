@@ -8,6 +8,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.storage.RegionId;
 import java.util.LinkedHashSet;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -17,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  * before it has joined a cluster; until then it has no regions. Thread-safe.
  */
 public final class RegionRouter {
+    private static final long ELECTION_NANOS = TimeUnit.SECONDS.toNanos(3);
+
     private final LongSupplier clusterId;
     private final Supplier<@Nullable PeerRegistry> peers;
 
@@ -150,5 +153,18 @@ public final class RegionRouter {
         if (requestClusterId != 0 && own != 0 && requestClusterId != own) {
             throw RegionErrors.clusterMismatch(own);
         }
+    }
+
+    /**
+     * Returns whether this store's replica for a key has had no leader for longer than an election
+     * takes.
+     */
+    public boolean hasLostQuorum(Bytes key) {
+        PeerRegistry registry = peers.get();
+        return registry != null
+                && registry.all().stream()
+                        .anyMatch(peer ->
+                                peer.leaderlessNanos() > ELECTION_NANOS
+                                        && peer.range().contains(key));
     }
 }

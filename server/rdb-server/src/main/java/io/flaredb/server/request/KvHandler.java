@@ -11,6 +11,7 @@ import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
@@ -296,6 +297,16 @@ public final class KvHandler {
                     new RequestFailure(
                             RequestFailure.Code.UNAVAILABLE,
                             "the request had no effect: the store has not joined a bootstrapped cluster yet",
+                            null));
+            return;
+        }
+        if (AdmissionControl.isQueueBlocked()
+                && !method.context(request).getStaleRead()
+                && router.hasLostQuorum(operation.scope().firstKey())) {
+            inFlight.fail(
+                    new RequestFailure(
+                            RequestFailure.Code.UNAVAILABLE,
+                            "the request had no effect: its region has no leader",
                             null));
             return;
         }

@@ -59,9 +59,6 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     /** Reached only if the client or the network is slow. */
     private static final long MAX_UNSENT_BYTES = 32L << 20;
 
-    /** The ticket is null if the command holds no capacity. */
-    private record QueuedResponse(BatchResponse message, @Nullable Ticket ticket) {}
-
     private final AdmissionControl.@Nullable Entrance entrance = AdmissionControl.entrance();
     private final KvHandler handler;
     private final ServerCallStreamObserver<BatchCommandsResponse> call;
@@ -77,7 +74,9 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private final Runnable requestNextMessage = this::requestNextMessage;
     private final Executor onLoop = this::runOnLoop;
 
-    private final Queue<QueuedResponse> responses = new ConcurrentLinkedQueue<>();
+    private final Queue<BatchResponse> responses = new ConcurrentLinkedQueue<>();
+    private final Queue<Ticket> served = new ConcurrentLinkedQueue<>(); // once per command
+
     private final AtomicLong unsentBytes = new AtomicLong();
     private final AtomicBoolean flushScheduled = new AtomicBoolean();
     private volatile boolean closed; // written only by the event loop
@@ -195,6 +194,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
                             Ticket decided = waiting;
                             waiting = null;
                             if (!closed) {
+                                entrance.inbound().releaseDelivered();
                                 senderClock.onWaited(entrance.nanoTime());
                                 dispatchInTime(
                                         message,
@@ -209,6 +209,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
             dispatchInTime(message, entrance, ticket, now - arrivalNanos, 0);
         } else {
             waiting = ticket;
+            entrance.inbound().retainDelivered();
         }
     }
 
@@ -235,7 +236,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
                 entrance.countRejection();
             }
             if (ticket != null && KvService.mayWaitForAnotherClient(command.getCasGet())) {
-                ticket.complete(1);
+                ticket.cancel(1);
                 dispatch(command, null, isLate);
             } else {
                 dispatch(command, ticket, isLate);
@@ -289,7 +290,10 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
         int sizeBytes = response.getSerializedSize();
         unsentBytes.addAndGet(sizeBytes);
         storeBudget.reserve(sizeBytes);
-        responses.add(new QueuedResponse(response, ticket));
+        responses.add(response);
+        if (ticket != null) {
+            served.add(ticket);
+        }
         if (!flushScheduled.get() && flushScheduled.compareAndSet(false, true)) {
             schedule(flush);
         }
@@ -343,6 +347,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private void flush() {
         // Reset before polling, so that a later response schedules another flush.
         flushScheduled.set(false);
+        completeTickets();
         releaseIfSent();
         while (!closed && call.isReady() && !responses.isEmpty()) {
             call.onNext(nextMessage());
@@ -359,36 +364,36 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private BatchCommandsResponse nextMessage() {
         BatchCommandsResponse.Builder message = BatchCommandsResponse.newBuilder();
         int sizeBytes = 0;
-        Ticket ticket = null;
-        int ofTicket = 0; // adjacent responses share one call, which takes a lock
 
         while (message.getResponsesCount() < MAX_RESPONSES_PER_MESSAGE) {
             // Only this thread polls while the stream is open.
-            QueuedResponse next = responses.peek();
+            BatchResponse next = responses.peek();
             if (next == null
                     || (sizeBytes > 0
-                            && sizeBytes + next.message().getSerializedSize()
-                                    > MAX_MESSAGE_BYTES)) {
+                            && sizeBytes + next.getSerializedSize() > MAX_MESSAGE_BYTES)) {
                 break;
             }
             responses.poll();
-            message.addResponses(next.message());
-            if (!Objects.equals(next.ticket(), ticket)) {
-                complete(ticket, ofTicket);
-                ticket = next.ticket();
-                ofTicket = 0;
-            }
-            ofTicket++;
-            sizeBytes += next.message().getSerializedSize();
+            message.addResponses(next);
+
+            sizeBytes += next.getSerializedSize();
         }
-        complete(ticket, ofTicket);
+
         inFlight -= message.getResponsesCount();
         bufferedByGrpcBytes += sizeBytes;
         return message.build();
     }
 
-    private static void complete(@Nullable Ticket ticket, int commands) {
-        if (ticket != null) {
+    /**
+     * Frees capacity whether or not the client reads. Adjacent commands share a call, which takes a
+     * lock.
+     */
+    private void completeTickets() {
+        for (Ticket ticket = served.poll(); ticket != null; ticket = served.poll()) {
+            int commands = 1;
+            for (; ticket.equals(served.peek()); served.remove()) {
+                commands++;
+            }
             ticket.complete(commands);
         }
     }
@@ -411,9 +416,9 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     private void discardResponses() {
-        for (QueuedResponse next = responses.poll(); next != null; next = responses.poll()) {
-            complete(next.ticket(), 1);
-            release(next.message().getSerializedSize());
+        for (BatchResponse next = responses.poll(); next != null; next = responses.poll()) {
+
+            release(next.getSerializedSize());
         }
     }
 

@@ -88,8 +88,10 @@ class AdmissionQueueTest {
     void stuckRequestsStopBlockingOthersAndAreReleasedOnlyOnce() {
         send("client", 20, 60_000);
 
+        assertThat(started.getFirst().isQueueBlocked()).isFalse();
         advance(1_000);
         assertThat(admitted).hasSize(8);
+        assertThat(started.getFirst().isQueueBlocked()).isTrue();
         started.getFirst().complete(1);
         started.getFirst().cancel();
         assertThat(admitted).hasSize(8);

@@ -34,6 +34,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -366,5 +367,30 @@ class ServerCommandStreamTest {
         assertThat(other.call(put(2, KEY, VALUE)).hasRawPut()).isTrue();
         assertThatThrownBy(() -> broken.end.get(60, TimeUnit.SECONDS))
                 .isInstanceOf(ExecutionException.class);
+    }
+
+    @Test
+    void commandThatHasExpiredBehindABacklogHasNoEffect() throws Exception {
+        Stream stream = new Stream(false);
+        var bulk = BatchCommandsRequest.newBuilder().setSentMs(3_600_000);
+        ByteString key;
+        int round = 0;
+        do { // until a message has had to wait
+            key = ByteString.copyFromUtf8("late" + round);
+            for (int first : List.of(0, 1_000)) {
+                bulk.clearCommands();
+                IntStream.range(first, first + 1_000)
+                        .forEach(id -> bulk.addCommands(put(id, KEY, VALUE)));
+                stream.out.onNext(bulk.build());
+            }
+            stream.out.onNext(
+                    BatchCommandsRequest.newBuilder()
+                            .setSentMs(1)
+                            .addCommands(put(2_000, key, VALUE).setTimeoutMs(5_000))
+                            .build());
+        } while (!of(2_000, stream.take(2_001)).getRawPut().getRegionError().hasServerIsBusy()
+                && ++round < 20);
+
+        assertThat(stream.call(get(1, key)).getRawGet().getValue()).isEmpty();
     }
 }
