@@ -177,7 +177,7 @@ class FleetIT {
         }
     }
 
-    private static List<NodeSpec> nodesWithDefaultHeap(Path directory) {
+    static List<NodeSpec> nodesWithDefaultHeap(Path directory) {
         return IntStream.range(0, 3)
                 .mapToObj(i ->
                         new NodeSpec(
@@ -201,7 +201,7 @@ class FleetIT {
     /**
      * Any older lease with the same TTL that exists afterwards has been renewed in the meantime.
      */
-    private static void awaitExpiry(FlareDb admin, LeaseId lease) {
+    static void awaitExpiry(FlareDb admin, LeaseId lease) {
         await("the expiry of a lease")
                 .atMost(FlareProcess.DEADLINE.plus(TTL))
                 .until(() -> admin.leases().inspect(lease).isEmpty());
@@ -238,7 +238,7 @@ class FleetIT {
     }
 
     @SuppressWarnings("SystemOut") // the measurements
-    private static void log(String line) {
+    static void log(String line) {
         System.out.println("fleet: " + line);
     }
 }
