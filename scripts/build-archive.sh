@@ -66,13 +66,16 @@ modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
 
 # The ahead-of-time cache is valid only for this runtime, and for jars with these sizes and
 # modification times, which tar preserves. It must not contain machine code (adapters), because the
-# archive runs on other CPU models.
+# archive runs on other CPU models. It has the method profiles of a cluster under load. With little inlining,
+# more methods reach the optimizing compiler during the training.
 find "$stage" -name '*.jar' -exec touch -d '1 minute ago' {} +
 (
     cd "$stage"
     FLAREDB_LOG_LEVEL=off FLAREDB_JAVA_OPTS="-XX:AOTCacheOutput=flaredb.aot \
-        -XX:+UnlockDiagnosticVMOptions -XX:-AOTRecordTraining -XX:-AOTAdapterCaching" \
-        bin/flaredb aot-train >"$work/training.log" 2>&1
+        -XX:+UnlockDiagnosticVMOptions -XX:-AOTAdapterCaching -XX:TieredStopAtLevel=4 -XX:+UseG1GC \
+        -XX:InlineSmallCode=500 -XX:FreqInlineSize=60 -XX:MaxInlineLevel=4 \
+        -Dio.grpc.netty.shaded.io.netty.leakDetection.level=disabled" \
+        bin/flaredb aot-train --rounds 15 >"$work/training.log" 2>&1
 ) || fail "the packaged program does not run; see $work/training.log"
 
 cd target

@@ -203,7 +203,7 @@
               <arguments>
                 <argument>aot-train</argument>
               </arguments>
-              <!-- Method profiles are not recorded: profiles from short commands slow servers permanently.
+              <!-- Method profiles are not recorded: useful ones need a minute of load.
                    The cache path is relative, because the flags cannot contain spaces. -->
               <workingDirectory>${project.build.directory}</workingDirectory>
               <environmentVariables>

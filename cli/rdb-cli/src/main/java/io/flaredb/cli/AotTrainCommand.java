@@ -5,6 +5,8 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.StdoutWriter;
+import io.flaredb.cli.training.TrainingCluster;
+import io.flaredb.cli.training.TrainingLoad;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DevServer;
 import io.flaredb.node.NodeDirectory;
@@ -24,6 +26,7 @@ import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
 /**
@@ -31,7 +34,8 @@ import picocli.CommandLine.Spec;
  * 483, 514).
  *
  * <p>The build invokes it. It starts a store and runs common commands in this process, so that the
- * JVM caches the classes that they load and later commands start faster.
+ * JVM caches the classes that they load and later commands start faster. The release archive adds
+ * load on three nodes, from which the JVM records method profiles.
  */
 @Command(
         name = "aot-train",
@@ -58,11 +62,20 @@ final class AotTrainCommand implements Callable<Integer> {
 
     @Spec private CommandSpec spec;
 
+    @Option(
+            names = "--rounds",
+            paramLabel = "N",
+            description = "Rounds of load on three nodes, for method profiles. Default: 0.")
+    private int rounds;
+
     @Override
     public Integer call() throws IOException {
         Path directory = Files.createTempDirectory("flaredb-train");
         try {
-            train(directory);
+            train(directory.resolve("dev"));
+            if (rounds > 0) {
+                trainCluster(directory);
+            }
         } finally {
             delete(directory);
         }
@@ -87,6 +100,17 @@ final class AotTrainCommand implements Callable<Integer> {
                         PdOptions.defaults(),
                         this::reportFailure)) {
             COMMANDS.forEach(command -> run(server.pdAddress(), command));
+            TrainingLoad.runOnce(server);
+        }
+    }
+
+    private void trainCluster(Path directory) throws IOException {
+        try (TrainingCluster cluster = new TrainingCluster(directory, this::reportFailure)) {
+            run(cluster.endpoint(), List.of("init", "--timeout", "60s"));
+            try (TrainingLoad load =
+                    new TrainingLoad(cluster.endpoint(), cluster.etcdAddresses())) {
+                load.run(rounds);
+            }
         }
     }
 

@@ -259,7 +259,7 @@ class ArchitectureTest {
                 .that()
                 .resideInAPackage("io.flaredb.cli..")
                 .and()
-                .haveNameNotMatching(".*[.]((Pd|Server)Command|EtcdOptions)")
+                .haveNameNotMatching(".*[.]((Pd|Server)Command|EtcdOptions|Training(Cluster|Load))")
                 .should()
                 .dependOnClassesThat()
                 .haveNameMatching(".*[.](PlacementDriverServer|PdNode|StoreServer|StoreNode)")
