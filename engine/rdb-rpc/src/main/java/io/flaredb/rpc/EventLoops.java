@@ -3,10 +3,14 @@ package io.flaredb.rpc;
 import com.google.common.collect.ImmutableList;
 import com.google.common.collect.Iterables;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.IoEventLoop;
+import io.grpc.netty.shaded.io.netty.channel.IoHandlerFactory;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.SingleThreadIoEventLoop;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.netty.shaded.io.netty.util.concurrent.EventExecutor;
+import io.grpc.netty.shaded.io.netty.util.concurrent.RejectedExecutionHandlers;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -24,6 +28,9 @@ public final class EventLoops implements AutoCloseable {
 
     private static final long CLOSE_SECONDS = 5;
 
+    /** How long a busy loop runs tasks before it reads its sockets. Netty's default is a second. */
+    private static final long TASK_QUANTUM_MILLIS = 10;
+
     private static final int PEER_LOOPS =
             Math.max(1, Runtime.getRuntime().availableProcessors() / 2);
 
@@ -34,14 +41,26 @@ public final class EventLoops implements AutoCloseable {
 
     private static EventLoopGroup newGroup(int threads, String name) {
         return new MultiThreadIoEventLoopGroup(
-                threads, new DefaultThreadFactory(name, true), NioIoHandler.newFactory());
+                threads, new DefaultThreadFactory(name, true), NioIoHandler.newFactory()) {
+            @Override
+            protected IoEventLoop newChild(Executor executor, IoHandlerFactory io, Object... args) {
+                return new SingleThreadIoEventLoop(
+                        this,
+                        executor,
+                        io,
+                        Integer.MAX_VALUE,
+                        RejectedExecutionHandlers.reject(),
+                        TASK_QUANTUM_MILLIS);
+            }
+        };
     }
 
     EventLoopGroup peerGroup() {
         return peerGroup;
     }
 
-    EventLoopGroup group() {
+    /** Returns the loops for clients. */
+    public EventLoopGroup group() {
         return group;
     }
 

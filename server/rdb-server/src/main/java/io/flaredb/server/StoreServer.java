@@ -182,7 +182,8 @@ public final class StoreServer implements AutoCloseable {
                 ClusterClient.connect(
                         this.endpoints,
                         options.environment().channelCredentials(),
-                        node.localRegions());
+                        node.localRegions(),
+                        loops.group());
         proxy =
                 new KvProxy(
                         cluster,

@@ -26,9 +26,21 @@ import org.jspecify.annotations.Nullable;
  * connection's event loop.
  */
 final class CallBacklog {
-    private static final int MAX_SUSPENDED = 2;
+    private static final int MAX_SUSPENDED = 4;
+
+    /**
+     * A call starts when it has this much of its request, because the rest may need a larger
+     * window.
+     */
+    private static final int STARTABLE_BYTES = 16 << 10;
+
     private static final int STARTS_PER_TASK = 64;
     private static final long SWEEP_MILLIS = 50;
+
+    /**
+     * Rejections may be late by this fraction of the time that remains, so that they share packets.
+     */
+    private static final int SLACK_DIVISOR = 2;
 
     /** Counting in steps keeps most frames from taking the pool's lock. */
     private static final int STEP_BYTES = 8 << 10;
@@ -51,11 +63,13 @@ final class CallBacklog {
     private final LongSupplier nanoClock;
     private final Function<Runnable, Reservation> reservations;
     private final SequencedSet<HeldCall> held = new LinkedHashSet<>(); // oldest first
+    private final SequencedSet<HeldCall> startable = new LinkedHashSet<>();
     private Reservation memory;
     private long heldBytes;
     private long reservedBytes;
-    private long nextExpiryNanos;
+    private long nextRejectionNanos;
     private int suspended;
+    private int receiving;
     private boolean isStartScheduled;
     private boolean isSweepScheduled;
 
@@ -75,7 +89,15 @@ final class CallBacklog {
     }
 
     boolean holdsNewCalls() {
-        return overload.isPresent() || !held.isEmpty();
+        return overload.isPresent() || receiving >= MAX_SUSPENDED || !held.isEmpty();
+    }
+
+    /**
+     * Counts the calls that have started without their request. Some clients send all headers
+     * first.
+     */
+    void addReceiving(int calls) {
+        receiving += calls;
     }
 
     void onSuspended() {
@@ -90,21 +112,21 @@ final class CallBacklog {
     /** Returns null if there is no memory for the call, which has then been rejected. */
     @Nullable HeldCall hold(HeldStream stream, Http2Headers headers, int bytes) {
         HeldCall call = new HeldCall(stream, headers);
-        if (held.isEmpty() || call.expiryNanos - nextExpiryNanos < 0) {
-            nextExpiryNanos = call.expiryNanos;
+        if (held.isEmpty() || call.rejectionNanos - nextRejectionNanos < 0) {
+            nextRejectionNanos = call.rejectionNanos;
         }
         held.add(call);
         overload.addWaiting(1);
-        scheduleStart();
         scheduleSweep();
         return call.tryCharge(bytes) ? call : null;
     }
 
+    private boolean mayStart() {
+        return suspended < MAX_SUSPENDED && !startable.isEmpty() && channel.isActive();
+    }
+
     private void scheduleStart() {
-        if (!isStartScheduled
-                && suspended < MAX_SUSPENDED
-                && !held.isEmpty()
-                && channel.isActive()) {
+        if (!isStartScheduled && mayStart()) {
             isStartScheduled = true;
             channel.eventLoop().execute(this::startCalls);
         }
@@ -114,11 +136,11 @@ final class CallBacklog {
      * If the backlog is too long for the timeouts, the oldest call would start too late to succeed.
      */
     private void startCalls() {
-        for (int i = 0; i < STARTS_PER_TASK && suspended < MAX_SUSPENDED && !held.isEmpty(); i++) {
+        for (int i = 0; i < STARTS_PER_TASK && mayStart(); i++) {
             long now = nanoClock.getAsLong();
-            HeldCall oldest = held.getFirst();
+            HeldCall oldest = startable.getFirst();
             boolean isStale = now - oldest.arrivalNanos > oldest.expiryNanos - now;
-            (isStale ? held.getLast() : oldest).start(now);
+            (isStale ? startable.getLast() : oldest).start(now);
         }
         channel.flush();
         isStartScheduled = false;
@@ -135,16 +157,16 @@ final class CallBacklog {
     private void sweep() {
         isSweepScheduled = false;
         long now = nanoClock.getAsLong();
-        if (now - nextExpiryNanos >= 0) {
+        if (now - nextRejectionNanos >= 0) {
             long minRemainingNanos = InboundCall.MAX_TIMEOUT_NANOS;
             for (HeldCall call : List.copyOf(held)) {
                 if (now - call.expiryNanos >= 0) {
                     call.reject();
                 } else {
-                    minRemainingNanos = Math.min(minRemainingNanos, call.expiryNanos - now);
+                    minRemainingNanos = Math.min(minRemainingNanos, call.rejectionNanos - now);
                 }
             }
-            nextExpiryNanos = now + minRemainingNanos;
+            nextRejectionNanos = now + minRemainingNanos;
             channel.flush();
         }
         scheduleSweep();
@@ -181,6 +203,7 @@ final class CallBacklog {
         private final long arrivalNanos = nanoClock.getAsLong();
         private final long timeoutNanos;
         private final long expiryNanos;
+        private final long rejectionNanos;
         private final ByteArrayOutputStream data = new ByteArrayOutputStream(0);
         private boolean isComplete;
         private int bytes;
@@ -190,12 +213,20 @@ final class CallBacklog {
             this.headers = headers;
             this.timeoutNanos = timeoutNanosOf(headers);
             this.expiryNanos = arrivalNanos + InboundCall.maxWaitNanos(timeoutNanos);
+            this.rejectionNanos =
+                    expiryNanos
+                            + (Math.min(timeoutNanos, InboundCall.MAX_TIMEOUT_NANOS)
+                                            - (expiryNanos - arrivalNanos))
+                                    / SLACK_DIVISOR;
         }
 
         void append(ByteBuf frame, boolean isLast) {
             if (tryCharge(frame.readableBytes())) {
                 data.writeBytes(ByteBufUtil.getBytes(frame));
                 isComplete = isLast;
+                if ((isLast || data.size() >= STARTABLE_BYTES) && startable.add(this)) {
+                    scheduleStart();
+                }
             }
         }
 
@@ -240,6 +271,7 @@ final class CallBacklog {
             if (!held.remove(this)) {
                 return;
             }
+            startable.remove(this);
             overload.addWaiting(-1);
             heldBytes -= bytes;
             if (heldBytes == 0 || reservedBytes - heldBytes > 2 * STEP_BYTES) {

@@ -7,6 +7,7 @@ import io.grpc.MethodDescriptor.MethodType;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -247,6 +248,7 @@ final class CallMemory implements InboundCall {
     @Override
     public void awaitRequest(long maxWaitNanos, Overload overload, Runnable onReceived) {
         this.backlog = transport.backlog(overload);
+        backlog.addReceiving(1);
         this.maxPauseNanos = maxWaitNanos;
         this.onReceived = onReceived;
     }
@@ -301,6 +303,7 @@ final class CallMemory implements InboundCall {
     /** Counts what gRPC has retained of a frame. */
     void afterFrame(int frameBytes) {
         if (isExecuted && onReceived != null) {
+            Objects.requireNonNull(backlog).addReceiving(-1);
             onReceived.run();
         }
         if (heldBytes == 0 || isExecuted) {
@@ -438,6 +441,9 @@ final class CallMemory implements InboundCall {
     }
 
     void release() {
+        if (backlog != null && !isExecuted) {
+            backlog.addReceiving(-1);
+        }
         endWait();
         if (isCounted) {
             call.close();

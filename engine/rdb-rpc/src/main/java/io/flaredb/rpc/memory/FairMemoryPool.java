@@ -33,8 +33,10 @@ public final class FairMemoryPool {
     private static final int PROGRESS_BYTES = 1 << 10;
 
     private static final Comparator<Share> LARGEST_FIRST =
-            Comparator.<Share>comparingLong(share -> -share.bytes)
-                    .thenComparingLong(share -> -share.id); // then the newest
+            (a, b) ->
+                    a.bytes != b.bytes
+                            ? Long.compare(b.bytes, a.bytes)
+                            : Long.compare(b.id, a.id); // then the newest
 
     private final long maxBytes;
     private final LongSupplier nanoClock;

@@ -24,6 +24,7 @@ import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2FrameListenerDecor
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Headers;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Settings;
 import io.grpc.netty.shaded.io.netty.handler.codec.http2.Http2Stream;
+import io.grpc.netty.shaded.io.netty.util.AsciiString;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -35,6 +36,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -62,6 +64,12 @@ final class Http2Guard {
     private static final int CONNECTION_WINDOW_BYTES = 16 << 20;
 
     private static final long UPLOAD_POLL_MILLIS = 20;
+
+    /**
+     * The responses to held calls, by the constant statuses of the services. Netty only reads them.
+     */
+    private static final Map<Status, Http2Headers> REJECTIONS = new ConcurrentHashMap<>();
+
     private static final byte UNCOMPRESSED = 0;
     private static final PercentEscaper MESSAGE_ESCAPER =
             new PercentEscaper(" .,:;-_'\"()/", false);
@@ -163,6 +171,13 @@ final class Http2Guard {
         }
         http2.flush(context);
         schedulePoll();
+    }
+
+    private static Http2Headers encoded(Http2Headers headers) {
+        Http2Headers copy = new DefaultHttp2Headers();
+        headers.forEach(header ->
+                copy.add(AsciiString.of(header.getKey()), AsciiString.of(header.getValue())));
+        return copy;
     }
 
     private void abort() {
@@ -301,7 +316,8 @@ final class Http2Guard {
                     .writeHeaders(
                             context,
                             stream.id(),
-                            trailers(status, true),
+                            REJECTIONS.computeIfAbsent(
+                                    status, _ -> encoded(trailers(status, true))),
                             0,
                             true,
                             context.newPromise());

@@ -19,7 +19,7 @@ public interface InboundCall {
 
         void addWaiting(int calls);
 
-        /** Counts a rejection, and returns its status. */
+        /** Counts a rejection, and returns its status, which must be a constant. */
         Status reject();
     }
 

@@ -48,6 +48,7 @@ public final class AdmissionControl implements AutoCloseable {
     private static final long MIN_BYTES = 256 << 10;
 
     private static final long RESERVE_BYTES = 64 << 10;
+    private static final long QUANTUM_BYTES = 8 << 10;
     private static final long MIN_LARGE_BYTES = 4 << 20;
     private static final Executor SWEEPER =
             CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
@@ -154,7 +155,10 @@ public final class AdmissionControl implements AutoCloseable {
         long maxBytes = HeapBudget.FORWARDED_REQUESTS.bytes() / 4;
         return new AdmissionQueue(
                 new AdmissionQueue.Limits(
-                        key.isLarge() ? MIN_LARGE_BYTES : MIN_BYTES, maxBytes, RESERVE_BYTES),
+                        key.isLarge() ? MIN_LARGE_BYTES : MIN_BYTES,
+                        maxBytes,
+                        RESERVE_BYTES,
+                        QUANTUM_BYTES),
                 nanoClock,
                 condition::lagMillis,
                 SWEEPER);

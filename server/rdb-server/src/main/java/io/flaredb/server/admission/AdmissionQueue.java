@@ -2,7 +2,6 @@ package io.flaredb.server.admission;
 
 import io.flaredb.rpc.memory.InboundCall;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -32,8 +31,10 @@ public final class AdmissionQueue {
      * The bounds of a queue.
      *
      * @param reserveBytes additional capacity for connections that use less than their share
+     * @param quantumBytes how much a connection starts in its turn. These responses then share a
+     *     packet
      */
-    record Limits(long minBytes, long maxBytes, long reserveBytes) {}
+    record Limits(long minBytes, long maxBytes, long reserveBytes, long quantumBytes) {}
 
     /** Receives the decision on a request that has waited, on any thread. It must not block. */
     @FunctionalInterface
@@ -59,9 +60,10 @@ public final class AdmissionQueue {
     // Guarded by this, like the flows and tickets. The memory for open calls bounds their number.
     private final Map<Object, Flow> flows = new HashMap<>();
     private final NavigableSet<Flow> backlogged =
-            new TreeSet<>(
-                    Comparator.<Flow>comparingLong(flow -> flow.inFlightBytes)
-                            .thenComparingLong(flow -> flow.turn));
+            new TreeSet<>((a, b) ->
+                    a.inFlightBytes != b.inFlightBytes
+                            ? Long.compare(a.inFlightBytes, b.inFlightBytes)
+                            : Long.compare(a.turn, b.turn));
     private final SequencedSet<Ticket> running = new LinkedHashSet<>(); // oldest first
     private long inFlightBytes;
     private long usedReserveBytes;
@@ -130,13 +132,17 @@ public final class AdmissionQueue {
     private List<Ticket> startWaiting() {
         List<Ticket> decided = new ArrayList<>();
         while (!backlogged.isEmpty() && hasCapacityFor(backlogged.first())) {
-            Ticket next = backlogged.first().waiting.getFirst();
-            if (next.isLate()) {
-                next.leaveQueue();
-            } else {
-                next.start();
-            }
-            decided.add(next);
+            Flow flow = backlogged.first();
+            long endBytes = flow.inFlightBytes + limits.quantumBytes();
+            do {
+                Ticket next = flow.waiting.getFirst();
+                if (next.isLate()) {
+                    next.leaveQueue();
+                } else {
+                    next.start();
+                }
+                decided.add(next);
+            } while (!flow.waiting.isEmpty() && flow.inFlightBytes < endBytes);
         }
         return decided;
     }

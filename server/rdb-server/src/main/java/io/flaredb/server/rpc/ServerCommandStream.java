@@ -50,6 +50,9 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     /** Bounds the small responses of a client that does not read them. */
     private static final int MAX_IN_FLIGHT = 2_048;
 
+    /** The stream of another store serves many clients, so it may use the event loop for longer. */
+    private static final int FORWARDED_COMMANDS_PER_TURN = 256;
+
     private static final int MAX_COMMANDS_PER_MESSAGE = 1_024;
     private static final int MAX_RESPONSES_PER_MESSAGE = 512;
 
@@ -85,6 +88,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private int inFlight; // commands whose response has not been passed to gRPC
     private long bufferedByGrpcBytes; // passed to gRPC, but still counted as unsent
     private boolean messageRequested;
+    private int commandsInTurn;
     private final SenderClock senderClock = new SenderClock();
     private @Nullable Ticket waiting;
     private boolean shuttingDown;
@@ -170,9 +174,13 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
         } else {
             admit(message, entrance);
         }
-        // Deferred so that ready responses are sent first and the client can process them
-        // meanwhile.
-        schedule(requestNextMessage);
+        commandsInTurn += Math.max(1, count);
+        if (entrance == null && commandsInTurn < FORWARDED_COMMANDS_PER_TURN) {
+            requestNextMessage();
+        } else { // Ready responses are sent first, so that the client can process them meanwhile.
+            commandsInTurn = 0;
+            schedule(requestNextMessage);
+        }
     }
 
     private void admit(BatchCommandsRequest message, AdmissionControl.Entrance entrance) {

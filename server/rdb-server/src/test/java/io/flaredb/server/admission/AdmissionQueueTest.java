@@ -120,7 +120,7 @@ class AdmissionQueueTest {
 
     private AdmissionQueue queue(int min, int max, int reserve) {
         return new AdmissionQueue(
-                new AdmissionQueue.Limits(min * UNIT, max * UNIT, reserve * UNIT),
+                new AdmissionQueue.Limits(min * UNIT, max * UNIT, reserve * UNIT, 0),
                 () -> nanos,
                 () -> lagMillis,
                 sweeps::add);

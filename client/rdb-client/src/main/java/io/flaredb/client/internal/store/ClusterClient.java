@@ -24,6 +24,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.grpc.ChannelCredentials;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -41,6 +42,18 @@ public interface ClusterClient extends AutoCloseable {
     /** Creates a client that uses gRPC. It opens connections on first use. */
     static ClusterClient connect(
             List<HostAndPort> endpoints, ChannelCredentials credentials, LocalRegions local) {
+        return connect(endpoints, credentials, local, null);
+    }
+
+    /**
+     * The same on the server's event loops. The requests that a loop forwards then share a message
+     * without a thread switch.
+     */
+    static ClusterClient connect(
+            List<HostAndPort> endpoints,
+            ChannelCredentials credentials,
+            LocalRegions local,
+            @Nullable EventLoopGroup loops) {
         Timer timer = new Timer("cluster-client-timer");
         return new BackendClusterClient(
                 new RemoteBackend(
@@ -48,7 +61,7 @@ public interface ClusterClient extends AutoCloseable {
                         /* endpointsOnly= */ false,
                         new ClientIdentity(credentials, null, UserAgents.STORE),
                         ClientMetrics.NONE,
-                        ClientThreads.unshared(),
+                        ClientThreads.unshared(loops),
                         timer),
                 local,
                 timer);

@@ -2,6 +2,7 @@ package io.flaredb.client.internal.transport;
 
 import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
+import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,23 +30,30 @@ public final class ClientThreads implements AutoCloseable {
 
     /** The mutable state is guarded by {@link #GROUPS}. */
     private static final class Group {
-        final MonitoredLoops requests = new MonitoredLoops(ChannelPool.LOOPS);
+        final MonitoredLoops requests;
         final MonitoredLoops watches = new MonitoredLoops(ChannelPool.LOOPS);
         final MonitoredLoops coordination = new MonitoredLoops(1);
         final MonitoredLoops probes = new MonitoredLoops(1);
         final Map<String, Timer> timers = new HashMap<>();
         final Semaphore searchPermits = new Semaphore(MAX_RECENT_SEARCHES);
         int references;
+
+        Group(@Nullable EventLoopGroup requestLoops) {
+            requests =
+                    requestLoops == null
+                            ? new MonitoredLoops(ChannelPool.LOOPS)
+                            : new MonitoredLoops(requestLoops);
+        }
     }
 
     /** The application's code that can block the threads. */
     private record SharingKey(
             Executor executor, ChannelCredentials credentials, @Nullable Supplier<String> token) {}
 
-    private ClientThreads(Object key) {
+    private ClientThreads(Object key, @Nullable EventLoopGroup requestLoops) {
         this.key = key;
         synchronized (GROUPS) {
-            this.group = GROUPS.computeIfAbsent(key, unused -> new Group());
+            this.group = GROUPS.computeIfAbsent(key, unused -> new Group(requestLoops));
             group.references++;
         }
     }
@@ -56,12 +64,20 @@ public final class ClientThreads implements AutoCloseable {
      */
     public static ClientThreads shared(
             Executor executor, ChannelCredentials credentials, @Nullable Supplier<String> token) {
-        return new ClientThreads(new SharingKey(executor, credentials, token));
+        return new ClientThreads(new SharingKey(executor, credentials, token), null);
     }
 
     /** Returns threads that no other client uses. */
     public static ClientThreads unshared() {
-        return new ClientThreads(new Object());
+        return unshared(null);
+    }
+
+    /**
+     * Like {@link #unshared()}, but sends ordinary requests on the caller's event loops, unless
+     * they are null.
+     */
+    public static ClientThreads unshared(@Nullable EventLoopGroup requestLoops) {
+        return new ClientThreads(new Object(), requestLoops);
     }
 
     /** Creates a timer on the thread with this name. The caller must close it. */

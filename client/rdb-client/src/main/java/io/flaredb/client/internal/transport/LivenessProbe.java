@@ -31,6 +31,8 @@ public final class LivenessProbe {
     public static final long ANY_REPLICA = 0;
 
     private static final long PROBE_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
+    private static final long PEAK_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(5);
+    private static final int GRACE_FACTOR = 3;
     private static final int MAX_REGIONS_PER_PROBE = 1_024;
 
     private final Channel channel;
@@ -47,6 +49,12 @@ public final class LivenessProbe {
 
     @GuardedBy("this")
     private boolean probing;
+
+    @GuardedBy("this")
+    private long peakRoundTripNanos;
+
+    @GuardedBy("this")
+    private long peakNanos = reconnectedNanos;
 
     @GuardedBy("this")
     private long probedNanos = reconnectedNanos - PROBE_TIMEOUT_NANOS;
@@ -91,8 +99,9 @@ public final class LivenessProbe {
     long check(long regionId, long startNanos, long attemptTimeoutNanos, boolean isUnprobed) {
         long now = System.nanoTime();
         long silentNanos = Math.min(now - startNanos, activity.nanosSinceBulkRead());
+        long toleratedNanos = attemptTimeoutNanos + graceNanos(now, attemptTimeoutNanos);
         if (isUnprobed) {
-            return attemptTimeoutNanos - silentNanos;
+            return toleratedNanos - silentNanos;
         }
         if (regionId == ANY_REPLICA) {
             return attemptTimeoutNanos - Math.min(silentNanos, activity.nanosSinceResponse());
@@ -113,9 +122,25 @@ public final class LivenessProbe {
                                 silentNanos,
                                 activity.nanosSinceRead(),
                                 halfNanos + now - probedNanos);
+                return Math.min(halfNanos, toleratedNanos - silentNanos);
             }
         }
         return Math.min(halfNanos, attemptTimeoutNanos - silentNanos);
+    }
+
+    /** A server that has recently been slow to respond to a probe may be silent for longer. */
+    private synchronized long graceNanos(long now, long attemptTimeoutNanos) {
+        long excessNanos = peakRoundTripNanos - firstCheckNanos(attemptTimeoutNanos);
+        return excessNanos <= 0 || now - peakNanos > PEAK_MEMORY_NANOS
+                ? 0
+                : GRACE_FACTOR * Math.min(excessNanos, attemptTimeoutNanos);
+    }
+
+    private synchronized void recordRoundTrip(long nanos) {
+        if (nanos > peakRoundTripNanos || succeededNanos - peakNanos > PEAK_MEMORY_NANOS) {
+            peakRoundTripNanos = nanos;
+            peakNanos = succeededNanos;
+        }
     }
 
     /** Sends a probe, unless one is in flight or was sent within this interval. */
@@ -141,6 +166,7 @@ public final class LivenessProbe {
                 .whenComplete((response, error) -> {
                     if (error == null) {
                         succeededNanos = System.nanoTime();
+                        recordRoundTrip(succeededNanos - now);
                     }
                     onProbed(
                             now,

@@ -32,6 +32,7 @@ final class MonitoredLoops {
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(5);
 
     private final EventLoopGroup group;
+    private final boolean ownsGroup;
     private final RateLimiter recoveries = RateLimiter.create(RECOVERIES_PER_SECOND);
 
     /** The time of the last tick of each loop that has been used. */
@@ -42,6 +43,13 @@ final class MonitoredLoops {
     @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
     MonitoredLoops(int count) {
         group = new NioEventLoopGroup(count, new DefaultThreadFactory("flaredb-client-io", true));
+        ownsGroup = true;
+    }
+
+    /** Monitors loops that their owner stops. */
+    MonitoredLoops(EventLoopGroup borrowed) {
+        group = borrowed;
+        ownsGroup = false;
     }
 
     /** Returns the loop with this number, modulo the size of the group, and starts its thread. */
@@ -94,6 +102,8 @@ final class MonitoredLoops {
 
     /** Starts to stop the threads. */
     void stop() {
-        group.shutdownGracefully(0, STOP_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        if (ownsGroup) {
+            group.shutdownGracefully(0, STOP_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        }
     }
 }

@@ -60,7 +60,7 @@ public final class RequestBatcher implements RequestStream.Owner {
     public static final Status BACKLOG =
             Status.RESOURCE_EXHAUSTED.withDescription("is busy with earlier requests");
 
-    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
     /** A sweep visits every request, so this bounds its share of the event loop's time. */
     private static final long SWEEP_DELAY_NANOS_PER_REQUEST = 2_000;
