@@ -85,7 +85,7 @@ final class Http2Guard {
     private final LongSupplier nanoClock;
 
     /** By the paths of the methods whose calls may wait. */
-    private final Map<CharSequence, CallBacklog> backlogs = new HashMap<>();
+    private final Map<AsciiString, CallBacklog> backlogs = new HashMap<>();
 
     /** Closed streams that queued writes may still refer to. */
     private List<TrackedStream> draining = new ArrayList<>();
@@ -224,7 +224,7 @@ final class Http2Guard {
 
     private final class TrackedStream
             implements CallMemory.Transport, CallBacklog.HeldStream, ResponseWriter {
-        final CharSequence path;
+        final AsciiString path;
         final Http2Stream stream;
         final int bytes;
         @Nullable CallMemory memory;
@@ -234,7 +234,7 @@ final class Http2Guard {
 
         TrackedStream(Http2Stream stream, Http2Headers headers) {
             this.stream = stream;
-            this.path = headers.path();
+            this.path = AsciiString.of(Objects.requireNonNullElse(headers.path(), ""));
             int total = CALL_BYTES;
             for (var header : headers) {
                 total += HEADER_BYTES + header.getKey().length() + header.getValue().length();

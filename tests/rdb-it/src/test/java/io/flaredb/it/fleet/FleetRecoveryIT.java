@@ -44,7 +44,7 @@ class FleetRecoveryIT {
             Duration.ofSeconds(Integer.getInteger("flaredb.it.ttlSeconds", 30));
     private static final Duration OUTAGE_BEYOND_TTL = Duration.ofSeconds(5);
     private static final Duration HOLD_TIME = Duration.ofMillis(500);
-    private static final Duration LOG_DELAY = Duration.ofSeconds(1);
+
     private static final Pattern ELECTION = Pattern.compile("is the leader of .* in term \\d+");
 
     private final AtomicLong retries = new AtomicLong();
@@ -67,8 +67,7 @@ class FleetRecoveryIT {
     private volatile boolean stopped;
 
     @Test
-    void clientsReturnToNormalAfterAQuorumOutage(@TempDir Path directory)
-            throws InterruptedException {
+    void clientsReturnToNormalAfterAQuorumOutage(@TempDir Path directory) {
         try (NodeCluster cluster =
                 new NodeCluster(directory, FleetIT.nodesWithDefaultHeap(directory)).init()) {
             try {
@@ -82,7 +81,7 @@ class FleetRecoveryIT {
         }
     }
 
-    private void run(NodeCluster cluster) throws InterruptedException {
+    private void run(NodeCluster cluster) {
         FlareDb admin =
                 cluster.client(FlareDbOptions.defaults().withTimeout(FlareProcess.DEADLINE));
         NodeCluster.makeLeader(admin, cluster.node(0));
@@ -101,21 +100,26 @@ class FleetRecoveryIT {
 
         cluster.node(0).kill();
         cluster.node(1).kill();
-        Thread.sleep(TTL);
+        awaitAll("lost its lease", time, client -> !client.hasLease());
         retries.set(0);
-        Thread.sleep(OUTAGE_BEYOND_TTL);
+        await().during(OUTAGE_BEYOND_TTL)
+                .atMost(FlareProcess.DEADLINE)
+                .until(() -> clients.stream().noneMatch(BusyClient::hasLease));
         log(
                 "%d retries/s late in the outage"
                         .formatted(retries.get() / OUTAGE_BEYOND_TTL.toSeconds()));
-        assertThat(clients).noneMatch(BusyClient::hasLease);
+
         clients.forEach(client -> client.hasLocked = false);
         lostLeases.set(0);
 
         time.reset().start();
+        long earlierElections = countElections(cluster);
         cluster.startAll();
         admin.cas().put(FleetMember.KEY, Bytes.utf8("new"));
         log("a put succeeded %s after the restart".formatted(time));
-        Thread.sleep(LOG_DELAY);
+        await("the elections of the region and the PD in the logs")
+                .atMost(FlareProcess.DEADLINE)
+                .until(() -> countElections(cluster) >= earlierElections + 2);
         long elections = countElections(cluster);
         awaitAll("a lease", time, BusyClient::hasLease);
         LeaseId unrenewed = admin.leases().grantUnmanaged(TTL);

@@ -24,6 +24,7 @@ import io.grpc.Status;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
@@ -31,6 +32,9 @@ import org.jspecify.annotations.Nullable;
 sealed class PdConnection implements PdLocator.Transport permits StorePdConnection {
     /** A call that fails after this long is treated as timed out. */
     private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
+
+    /** A shorter call may have had only the last part of the timeout of a lookup. */
+    private static final long SILENCE_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
     /**
      * With thousands of clients, frequent searches are costly, above all while a member is down.
@@ -200,7 +204,9 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
         if (waitedNanos > UNRESPONSIVE_NANOS
                 && !channels.liveness(HostAndPort.parseReachable(address))
                         .hasSucceededSince(startNanos + waitedNanos / 3)) {
-            channels.reconnectAfterTimeout(HostAndPort.parseReachable(address));
+            channels.reconnectAfterTimeout(
+                    HostAndPort.parseReachable(address),
+                    waitedNanos < SILENCE_NANOS ? SILENCE_NANOS : 0);
         } else {
             channels.retryConnecting(HostAndPort.parseReachable(address));
         }

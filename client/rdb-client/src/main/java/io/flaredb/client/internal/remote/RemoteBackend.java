@@ -75,6 +75,10 @@ public final class RemoteBackend implements Backend {
     private final ChannelPool probeChannels;
 
     private final RetryLoop retry;
+
+    /** The failures of other requests must not lengthen the backoff of a renewal. */
+    private final RetryLoop renewalRetry;
+
     private final PlacementClient placement;
     private final RemoteKvSender kv;
     private final RemoteKvSender coordinationKv;
@@ -109,6 +113,7 @@ public final class RemoteBackend implements Backend {
         this.coordinationChannels = threads.newCoordinationPool(identity);
         this.probeChannels = threads.newProbePool(identity);
         this.retry = new RetryLoop(timer, metrics);
+        this.renewalRetry = new RetryLoop(timer, metrics);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
         RegionLocator locator = new RegionLocator(placement, health);
@@ -129,7 +134,7 @@ public final class RemoteBackend implements Backend {
         StoreRpcClient coordinationStores =
                 new StoreRpcClient(coordinationChannels, locator, health, timer);
         RegionRequestSender coordinationRegions =
-                new RegionRequestSender(locator, coordinationStores, retry);
+                new RegionRequestSender(locator, coordinationStores, renewalRetry);
         this.coordinationKv =
                 new RemoteKvSender(
                         coordinationRegions,
@@ -331,6 +336,7 @@ public final class RemoteBackend implements Backend {
     @Override
     public void close() {
         retry.close(); // first, so that calls that fail during shutdown are not retried
+        renewalRetry.close();
         timestamps.close();
         probeChannels.close();
         watchChannels.close();

@@ -405,7 +405,7 @@ final class StoreRpcClient {
             boolean isResponsive = timedOut && isResponsive(route, waitedNanos);
             state.recordAttemptTimeout();
             if (!isResponsive) {
-                onUnresponsive(route, state.deadline());
+                onUnresponsive(route, waitedNanos, state.deadline());
             }
         } else if (!timedOut && isTransportFailure(classified)) {
             health.markFailed(route.storeId(), state.deadline().timeoutNanos());
@@ -449,8 +449,8 @@ final class StoreRpcClient {
                 || classified instanceof OutcomeUnknownException;
     }
 
-    private void onUnresponsive(Route route, Deadline deadline) {
-        if (channels.reconnectAfterTimeout(route.address())) {
+    private void onUnresponsive(Route route, long waitedNanos, Deadline deadline) {
+        if (channels.reconnectAfterTimeout(route.address(), waitedNanos / 2)) {
             health.markUnresponsive(route.storeId(), deadline.timeoutNanos());
             locator.switchReplica(route);
         }

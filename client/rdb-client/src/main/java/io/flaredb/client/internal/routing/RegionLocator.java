@@ -1,9 +1,11 @@
 package io.flaredb.client.internal.routing;
 
+import com.google.common.primitives.Longs;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.internal.pd.PlacementClient;
+import io.flaredb.client.internal.retry.OutageBackoff;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.retry.SingleFlight;
 import io.flaredb.client.internal.spi.KvMessageMapper;
@@ -39,9 +41,10 @@ import org.jspecify.annotations.Nullable;
  * leader in that term.
  */
 public final class RegionLocator {
-    /** The timeout for one request to the placement driver. */
+    /** The initial timeout for one request to the placement driver. */
     private static final Duration LOOKUP_TIMEOUT = Duration.ofSeconds(1);
 
+    private static final Duration MAX_LOOKUP_TIMEOUT = Duration.ofSeconds(8);
     private static final long REFRESH_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     private final PlacementClient placement;
@@ -68,6 +71,14 @@ public final class RegionLocator {
 
     /** The permanent failure of the last lookup, or null if there was none. */
     private volatile @Nullable RuntimeException lookupFailure;
+
+    /**
+     * Twice the duration of recent lookups. With a fixed timeout, none would succeed at a slow PD.
+     */
+    private volatile Duration lookupTimeout = LOOKUP_TIMEOUT;
+
+    private final OutageBackoff refreshBackoff = new OutageBackoff();
+    private volatile long refreshDelayNanos;
 
     public RegionLocator(PlacementClient placement, StoreHealth health) {
         this.placement = placement;
@@ -159,13 +170,15 @@ public final class RegionLocator {
     }
 
     private CompletableFuture<Route> lookUp(Bytes key, Deadline deadline) {
+        long startNanos = System.nanoTime();
         return lookups.join(
                         () ->
                                 placement
                                         .route(key, lookupDeadline(deadline))
                                         .thenCompose(
                                                 response -> cacheAndPrefetch(response, deadline))
-                                        .whenComplete(this::onLookupComplete),
+                                        .whenComplete((found, error) ->
+                                                onLookupComplete(startNanos, error)),
                         deadline,
                         placement::describeTimeout)
                 .thenCompose(found ->
@@ -196,7 +209,7 @@ public final class RegionLocator {
                 placement
                         .routesFrom(
                                 isFirst ? Bytes.EMPTY : end,
-                                isFirst ? lookupDeadline(deadline) : Deadline.after(LOOKUP_TIMEOUT))
+                                isFirst ? lookupDeadline(deadline) : Deadline.after(lookupTimeout))
                         .handle((others, failure) -> {
                             prefetching.set(false);
                             if (failure == null) {
@@ -216,7 +229,18 @@ public final class RegionLocator {
         }
     }
 
-    private void onLookupComplete(@Nullable Route found, @Nullable Throwable error) {
+    private void onLookupComplete(long startNanos, @Nullable Throwable error) {
+        long now = System.nanoTime();
+        lookupTimeout =
+                Duration.ofNanos(
+                        Longs.constrainToRange(
+                                Math.max(2 * (now - startNanos), lookupTimeout.toNanos() / 2),
+                                LOOKUP_TIMEOUT.toNanos(),
+                                MAX_LOOKUP_TIMEOUT.toNanos()));
+        if (error == null) {
+            refreshBackoff.onSuccess();
+        }
+        refreshDelayNanos = error == null ? 0 : refreshBackoff.onFailure(now);
         Throwable cause = error == null ? null : Futures.unwrap(error);
         // A denial is not kept, because it ends when the token is replaced.
         lookupFailure =
@@ -227,21 +251,21 @@ public final class RegionLocator {
                         : null;
     }
 
-    private static Deadline lookupDeadline(Deadline deadline) {
+    private Deadline lookupDeadline(Deadline deadline) {
         Duration remaining = Duration.ofNanos(Math.max(0, deadline.remainingNanos()));
-        return remaining.compareTo(LOOKUP_TIMEOUT) < 0 ? deadline : Deadline.after(LOOKUP_TIMEOUT);
+        return remaining.compareTo(lookupTimeout) < 0 ? deadline : Deadline.after(lookupTimeout);
     }
 
     /** Reloads a route from the placement driver in the background. */
     public void refresh(Route route) {
         long now = System.nanoTime();
         long previous = refreshedNanos.get();
-        if (now - previous < REFRESH_INTERVAL_NANOS
+        if (now - previous < REFRESH_INTERVAL_NANOS + refreshDelayNanos
                 || !refreshedNanos.compareAndSet(previous, now)) {
             return; // rate-limited, because many operations fail together
         }
         lookupFailure = null; // the new lookup supersedes it
-        lookUp(route.range().startInclusive(), Deadline.after(LOOKUP_TIMEOUT))
+        lookUp(route.range().startInclusive(), Deadline.after(lookupTimeout))
                 .exceptionally(ignored -> route);
     }
 

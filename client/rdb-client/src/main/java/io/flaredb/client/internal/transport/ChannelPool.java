@@ -523,13 +523,16 @@ public final class ChannelPool implements AutoCloseable {
      * Like {@link #reconnect}, but usually does nothing if the timeout may be due to this client's
      * own {@linkplain MonitoredLoops lag}.
      *
+     * @param silenceNanos a connection that has received data within this time is kept
      * @return whether the caller should treat the server as unresponsive
      */
-    public boolean reconnectAfterTimeout(HostAndPort address) {
+    public boolean reconnectAfterTimeout(HostAndPort address, long silenceNanos) {
         if (loops.isLagging() && !loops.tryAcquireRecovery()) {
-            return false;
+            return loops.isBorrowed(); // a busy store must still notice a failover
         }
-        reconnect(address);
+        if (!hasReadSince(address, System.nanoTime() - silenceNanos)) {
+            reconnect(address);
+        }
         return true;
     }
 

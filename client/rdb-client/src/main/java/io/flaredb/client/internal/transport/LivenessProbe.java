@@ -133,7 +133,7 @@ public final class LivenessProbe {
         long excessNanos = peakRoundTripNanos - firstCheckNanos(attemptTimeoutNanos);
         return excessNanos <= 0 || now - peakNanos > PEAK_MEMORY_NANOS
                 ? 0
-                : GRACE_FACTOR * Math.min(excessNanos, attemptTimeoutNanos);
+                : Math.min(GRACE_FACTOR * excessNanos, 2 * attemptTimeoutNanos);
     }
 
     private synchronized void recordRoundTrip(long nanos) {

@@ -96,6 +96,10 @@ final class MonitoredLoops {
         return recoveries.tryAcquire();
     }
 
+    boolean isBorrowed() {
+        return !ownsGroup;
+    }
+
     boolean inEventLoop() {
         return Iterables.any(group, loop -> loop.inEventLoop());
     }

@@ -20,10 +20,12 @@ import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.grpc.BindableService;
+import io.grpc.Context;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -84,6 +86,14 @@ class SlowStoreTest extends ReplicatedFixture {
 
             assertThat(server.connections).hasValue(1);
         }
+    }
+
+    @Test
+    void lookupSucceedsAtAPlacementDriverThatNeedsMoreThanItsFirstTimeout() {
+        placement.hangs =
+                () -> Context.current().getDeadline().timeRemaining(TimeUnit.MILLISECONDS) < 1_100;
+
+        assertThat(db.raw().get(KEY)).isNotNull();
     }
 
     @Test
