@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.function.IntToLongFunction;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -83,8 +84,8 @@ class PdReplicationTest {
             // The followers confirm this request, but their responses arrive after the election.
             var _ = pd.node(1).confirmLeadership();
             eventually().until(() -> pd.hasDelayedResponsesTo(1));
-            int successor = replaceUnawareLeader(pd);
-            long latest = timestamp(pd, successor);
+            replaceUnawareLeader(pd);
+            long latest = askSuccessor(pd, id -> timestamp(pd, id));
 
             CompletableFuture<PlacementDriver> queued = pd.node(1).confirmLeadership();
             CompletableFuture<Long> call = CompletableFuture.supplyAsync(() -> timestamp(pd, 1));
@@ -141,9 +142,9 @@ class PdReplicationTest {
             long old = timestamp(pd, 1);
             LeaderTerm deposed = pd.node(1).leaderTerm();
             pd.isolate(1);
-            int successor = replaceUnawareLeader(pd);
-            long latest = timestamp(pd, successor);
-            long peerId = pd.node(successor).leader().allocatePeerId();
+            replaceUnawareLeader(pd);
+            long latest = askSuccessor(pd, id -> timestamp(pd, id));
+            long peerId = askSuccessor(pd, id -> pd.node(id).leader().allocatePeerId());
 
             assertThat(deposed.isOpen()).isTrue();
             List<CompletableFuture<Void>> writes =
@@ -159,8 +160,17 @@ class PdReplicationTest {
                         .withCauseInstanceOf(PlacementDriverException.class);
             }
             pd.transferLeadershipTo(1);
-            assertThat(timestamp(pd, 1)).isGreaterThan(latest);
-            assertThat(pd.node(1).leader().allocatePeerId()).isEqualTo(peerId + 1);
+            eventually().until(() -> pd.node(1).state().nextPeerId() > peerId);
+            assertThat(pd.node(1).state().nextPeerId()).isEqualTo(peerId + 1);
+            assertThat(
+                            eventually()
+                                    .until(
+                                            () -> {
+                                                pd.transferLeadershipTo(1);
+                                                return timestamp(pd, 1);
+                                            },
+                                            _ -> true))
+                    .isGreaterThan(latest);
         }
     }
 
@@ -197,18 +207,27 @@ class PdReplicationTest {
             pd.transferLeadershipTo(3);
 
             assertThat(pd.node(3).state().stores()).containsOnlyKeys(2L);
-            eventually().until(() -> timestamp(pd, pd.awaitLeader()) > 0);
-            assertThat(pd.node(3).leaderTerm().metadata().load()).isGreaterThan(latest);
+            eventually()
+                    .untilAsserted(() -> {
+                        pd.transferLeadershipTo(3);
+                        var _ = timestamp(pd, 3);
+                        assertThat(pd.node(3).leaderTerm().metadata().load()).isGreaterThan(latest);
+                    });
         }
     }
 
     /** Lets members 2 and 3 elect a leader, while member 1 is cut off and keeps leading. */
-    private static int replaceUnawareLeader(ThreeMembers pd) {
+    private static void replaceUnawareLeader(ThreeMembers pd) {
         for (int id : others(1)) {
             pd.kill(id);
             pd.restart(id, FAST_ELECTIONS);
         }
-        return pd.awaitLeaderAmong(others(1));
+    }
+
+    /** With fast elections, a short pause of this process deposes the successor too. */
+    private static long askSuccessor(ThreeMembers pd, IntToLongFunction request) {
+        return eventually()
+                .until(() -> request.applyAsLong(pd.awaitLeaderAmong(others(1))), _ -> true);
     }
 
     private static long timestamp(ThreeMembers pd, int member) {
