@@ -274,8 +274,11 @@ final class KvReader implements CasEvaluator.CommittedState {
         return new CountPage(count, null);
     }
 
-    long[] approximateSizesBytes(List<KeyRange> ranges) {
+    long[] approximateSizesBytes(List<KeyRange> ranges, boolean drainFirst) {
         return handle.use(store -> {
+            if (drainFirst) {
+                store.drainBeforeRead();
+            }
             List<Slice> bounds = new ArrayList<>();
             try {
                 List<Range> nativeRanges = new ArrayList<>();

@@ -225,7 +225,8 @@ public final class RangeEstimator {
     }
 
     private long bytesBetween(Bytes start, Bytes end) {
-        return reader.approximateSizesBytes(List.of(new KeyRange(start, end)))[0];
+        return reader.approximateSizesBytes(
+                        List.of(new KeyRange(start, end)), /* drainFirst= */ false)[0];
     }
 
     /** Returns whether the range contains a raw or CAS key. */

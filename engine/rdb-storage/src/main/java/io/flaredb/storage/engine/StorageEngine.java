@@ -453,7 +453,15 @@ public final class StorageEngine implements KvView, AutoCloseable {
      * in SST files plus their size in memtables.
      */
     public long[] approximateSizesBytes(List<KeyRange> ranges) {
-        return reader.approximateSizesBytes(ranges);
+        return reader.approximateSizesBytes(ranges, /* drainFirst= */ true);
+    }
+
+    /**
+     * Like {@link #approximateSizesBytes}, but omits the write buffer. Draining that often would
+     * slow down the writes.
+     */
+    public long[] approximateUnbufferedSizesBytes(List<KeyRange> ranges) {
+        return reader.approximateSizesBytes(ranges, /* drainFirst= */ false);
     }
 
     /** Returns an estimator for the sizes and split keys of ranges. */

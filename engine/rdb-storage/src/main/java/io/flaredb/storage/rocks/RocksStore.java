@@ -267,7 +267,8 @@ public final class RocksStore implements AutoCloseable {
         return new RangeCursor(this, family, range, readLatest, reverse);
     }
 
-    private void drainBeforeRead() {
+    /** Drains the write buffer, and reports a failure as that of a read. */
+    public void drainBeforeRead() {
         try {
             buffered.drain();
         } catch (RocksDBException e) {
@@ -506,8 +507,8 @@ public final class RocksStore implements AutoCloseable {
         return new Options(rocksOptions.database(), rocksOptions.family());
     }
 
+    /** Does not count the write buffer. */
     public long[] approximateSizesBytes(ColumnFamily family, List<Range> ranges) {
-        drainBeforeRead();
         return rocks.getApproximateSizes(
                 handle(family),
                 ranges,

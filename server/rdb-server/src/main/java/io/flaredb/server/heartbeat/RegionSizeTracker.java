@@ -1,5 +1,6 @@
 package io.flaredb.server.heartbeat;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.region.RegionPeer;
@@ -51,9 +52,11 @@ final class RegionSizeTracker {
 
     /** Returns how much of a region may be read. With a small maximum size, that is all of it. */
     static long scanLimitBytes(long maxSizeBytes) {
-        return maxSizeBytes > 0 && maxSizeBytes <= SMALL_MAX_SIZE_BYTES
-                ? maxSizeBytes + maxSizeBytes / 2
-                : SCAN_LIMIT_BYTES;
+        return isSmall(maxSizeBytes) ? maxSizeBytes + maxSizeBytes / 2 : SCAN_LIMIT_BYTES;
+    }
+
+    private static boolean isSmall(long maxSizeBytes) {
+        return maxSizeBytes > 0 && maxSizeBytes <= SMALL_MAX_SIZE_BYTES;
     }
 
     /** Returns the estimate for the descriptor's key range, or null if there is none. */
@@ -75,8 +78,11 @@ final class RegionSizeTracker {
         }
         List<Region> regions =
                 led.stream().sorted(Comparator.comparingLong(this::measuredNanos)).toList();
+        List<KeyRange> ranges = regions.stream().map(RegionPeer::rangeOf).toList();
         long[] storedBytes =
-                engine.approximateSizesBytes(regions.stream().map(RegionPeer::rangeOf).toList());
+                isSmall(maxSizeBytes)
+                        ? engine.approximateSizesBytes(ranges)
+                        : engine.approximateUnbufferedSizesBytes(ranges);
         long startNanos = clock.nanoTime();
         for (int i = 0; i < storedBytes.length; i++) {
             Region region = regions.get(i);
