@@ -19,6 +19,7 @@ import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFactory;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
+import io.grpc.netty.shaded.io.netty.channel.MaxMessagesRecvByteBufAllocator;
 import io.grpc.netty.shaded.io.netty.channel.ServerChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.micrometer.core.instrument.FunctionCounter;
@@ -70,6 +71,14 @@ final class ConnectionLimiter {
 
     /** Replaced connections close asynchronously, so this many may exceed the total limit. */
     private static final int MAX_CLOSING = 4;
+
+    /**
+     * A pass of a busy event loop can take a second. With few accepts in each, connections would
+     * time out in the kernel's queue.
+     */
+    private static final int MAX_ACCEPTS_PER_PASS = 512;
+
+    private static final int ACCEPTS_NEAR_LIMIT = 16;
 
     /** The memory of a TLS connection with partly received input. */
     private static final int CONNECTION_BYTES = 32 << 10;
@@ -168,6 +177,10 @@ final class ConnectionLimiter {
 
     private synchronized int count(State state) {
         return counts[state.ordinal()];
+    }
+
+    private synchronized boolean isNearLimit() {
+        return pending.size() >= maxPending / 2 || byEndpoints.size() >= limits.clients();
     }
 
     private synchronized boolean tryAccept(Channel channel, boolean needsFirstCall) {
@@ -338,14 +351,20 @@ final class ConnectionLimiter {
     private final class ListenChannel extends NioServerSocketChannel {
         private final Consumer<Channel> onAccepted;
         private final boolean needsFirstCall;
+        private int acceptsNearLimit;
 
         ListenChannel(Consumer<Channel> onAccepted, boolean needsFirstCall) {
             this.needsFirstCall = needsFirstCall;
             this.onAccepted = onAccepted;
+            config().<MaxMessagesRecvByteBufAllocator>getRecvByteBufAllocator()
+                    .maxMessagesPerRead(MAX_ACCEPTS_PER_PASS);
         }
 
         @Override
         protected int doReadMessages(List<Object> accepted) throws Exception {
+            if (isNearLimit() && ++acceptsNearLimit % ACCEPTS_NEAR_LIMIT == 0) {
+                return 0; // ends the pass, so that the others wait instead of being rejected
+            }
             int count = super.doReadMessages(accepted); // accepts at most one socket
             if (count > 0 && !tryAccept((Channel) accepted.getLast(), needsFirstCall)) {
                 Channel excess = (Channel) accepted.removeLast();
@@ -386,7 +405,9 @@ final class ConnectionLimiter {
                             call.getMethodDescriptor().getServiceName())) {
                 return next.startCall(call, headers);
             }
-            onRejected(connection.endpoints.remote());
+            if (connection.state != State.CLOSING) {
+                onRejected(connection.endpoints.remote());
+            }
             call.close(
                     Status.RESOURCE_EXHAUSTED.withDescription(
                             ("too many connections: the server has %d client connections and the"

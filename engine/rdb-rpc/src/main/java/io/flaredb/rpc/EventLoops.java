@@ -6,11 +6,9 @@ import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.IoEventLoop;
 import io.grpc.netty.shaded.io.netty.channel.IoHandlerFactory;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
-import io.grpc.netty.shaded.io.netty.channel.SingleThreadIoEventLoop;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.netty.shaded.io.netty.util.concurrent.EventExecutor;
-import io.grpc.netty.shaded.io.netty.util.concurrent.RejectedExecutionHandlers;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -28,9 +26,6 @@ public final class EventLoops implements AutoCloseable {
 
     private static final long CLOSE_SECONDS = 5;
 
-    /** How long a busy loop runs tasks before it reads its sockets. Netty's default is a second. */
-    private static final long TASK_QUANTUM_MILLIS = 10;
-
     private static final int PEER_LOOPS =
             Math.max(1, Runtime.getRuntime().availableProcessors() / 2);
 
@@ -44,13 +39,7 @@ public final class EventLoops implements AutoCloseable {
                 threads, new DefaultThreadFactory(name, true), NioIoHandler.newFactory()) {
             @Override
             protected IoEventLoop newChild(Executor executor, IoHandlerFactory io, Object... args) {
-                return new SingleThreadIoEventLoop(
-                        this,
-                        executor,
-                        io,
-                        Integer.MAX_VALUE,
-                        RejectedExecutionHandlers.reject(),
-                        TASK_QUANTUM_MILLIS);
+                return new BalancedEventLoop(this, executor, io);
             }
         };
     }
@@ -77,6 +66,11 @@ public final class EventLoops implements AutoCloseable {
             }
         }
         throw new IllegalStateException("not on an event loop: " + Thread.currentThread());
+    }
+
+    /** Returns a number that grows while one of {@link #all} loops runs tasks. */
+    public static long progressOf(Executor loop) {
+        return ((BalancedEventLoop) loop).progress();
     }
 
     /** Returns all event loops. */

@@ -157,9 +157,9 @@ class InboundMemoryLimiterTest {
     }
 
     /** Asks for the request only when it is complete, if the test has set a maximum wait. */
-    private final class Delay implements ServerInterceptor, InboundCall.Overload {
+    private final class Delay implements ServerInterceptor, InboundCall.MethodQueue {
         @Override
-        public boolean isPresent() {
+        public boolean hasWaitingCalls() {
             return false;
         }
 

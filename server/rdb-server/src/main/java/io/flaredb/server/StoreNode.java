@@ -405,7 +405,10 @@ public final class StoreNode implements AutoCloseable {
      */
     public synchronized void detectStalls(EventLoops loops) {
         List<StallProbe> probes = new ArrayList<>();
-        loops.all().forEach(loop -> probes.add(StallProbe.ofEventLoop(loop)));
+        loops.all()
+                .forEach(loop ->
+                        probes.add(
+                                StallProbe.ofEventLoop(loop, () -> EventLoops.progressOf(loop))));
         probes.add(StallProbe.ofReadPool(readPool::backlogPosition));
         probes.add(StallProbe.ofGarbageCollector());
         requireRuntime().stallDetector().start(probes);

@@ -598,9 +598,11 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         listeners.forEach(listener -> listener.stateChanged(next));
     }
 
-    /** Returns for how long this replica has known no leader. */
-    public long leaderlessNanos() {
-        return state.leader() == null ? System.nanoTime() - leaderKnownNanos : 0;
+    /** Returns whether this replica has known no leader for longer than an election takes. */
+    public boolean hasLostQuorum() {
+        return state.leader() == null
+                && System.nanoTime() - leaderKnownNanos
+                        > 3 * options.timing().electionTimeout().toNanos();
     }
 
     /** Called when this replica has become the leader and its configuration is committed. */

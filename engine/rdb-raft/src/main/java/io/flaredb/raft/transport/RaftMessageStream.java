@@ -45,7 +45,7 @@ final class RaftMessageStream {
      * How long a report of low disk space is valid. It exceeds the longest heartbeat interval. A
      * store that leads no group receives no responses that would correct an outdated report.
      */
-    static final long DISK_REPORT_NANOS = TimeUnit.SECONDS.toNanos(10);
+    static final long REPORT_VALIDITY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final String name;
     private final Function<StreamObserver<Frames>, StreamObserver<Frames>> opener;
@@ -195,7 +195,7 @@ final class RaftMessageStream {
      */
     int exchangeLag(int ownMillis, long nowNanos) {
         ownLagMillis = ownMillis;
-        return nowNanos - lastResponseNanos < DISK_REPORT_NANOS ? receiverLagMillis : 0;
+        return nowNanos - lastResponseNanos < REPORT_VALIDITY_NANOS ? receiverLagMillis : 0;
     }
 
     boolean isIdle() {
@@ -242,7 +242,7 @@ final class RaftMessageStream {
 
     /** Returns whether the latest response is recent and reported low disk space. */
     boolean isLowOnDiskSpace(long nowNanos) {
-        return lowDiskSpace && nowNanos - lastResponseNanos < DISK_REPORT_NANOS;
+        return lowDiskSpace && nowNanos - lastResponseNanos < REPORT_VALIDITY_NANOS;
     }
 
     private void onResponse(Frame frame) {

@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * connection's event loop.
  */
 final class CallBacklog {
-    private static final int MAX_SUSPENDED = 4;
+    static final int MAX_SUSPENDED = 8;
 
     /**
      * A call starts when it has this much of its request, because the rest may need a larger
@@ -59,7 +59,7 @@ final class CallBacklog {
     }
 
     private final Channel channel;
-    private final InboundCall.Overload overload;
+    private final InboundCall.MethodQueue methodQueue;
     private final LongSupplier nanoClock;
     private final Function<Runnable, Reservation> reservations;
     private final SequencedSet<HeldCall> held = new LinkedHashSet<>(); // oldest first
@@ -68,6 +68,7 @@ final class CallBacklog {
     private long heldBytes;
     private long reservedBytes;
     private long nextRejectionNanos;
+    private long lastSuspensionNanos;
     private int suspended;
     private int receiving;
     private boolean isStartScheduled;
@@ -78,18 +79,18 @@ final class CallBacklog {
      */
     CallBacklog(
             Channel channel,
-            InboundCall.Overload overload,
+            InboundCall.MethodQueue methodQueue,
             LongSupplier nanoClock,
             Function<Runnable, Reservation> reservations) {
         this.channel = channel;
-        this.overload = overload;
+        this.methodQueue = methodQueue;
         this.nanoClock = nanoClock;
         this.reservations = reservations;
         this.memory = reservations.apply(this::onEvicted);
     }
 
     boolean holdsNewCalls() {
-        return overload.isPresent() || receiving >= MAX_SUSPENDED || !held.isEmpty();
+        return methodQueue.hasWaitingCalls() || receiving >= MAX_SUSPENDED || !held.isEmpty();
     }
 
     /**
@@ -100,11 +101,14 @@ final class CallBacklog {
         receiving += calls;
     }
 
-    void onSuspended() {
+    /** Returns the argument for {@link #onResumed}. */
+    long onSuspended() {
         suspended++;
+        return nanoClock.getAsLong();
     }
 
-    void onResumed() {
+    void onResumed(long suspendedNanos) {
+        lastSuspensionNanos = nanoClock.getAsLong() - suspendedNanos;
         suspended--;
         scheduleStart();
     }
@@ -116,7 +120,7 @@ final class CallBacklog {
             nextRejectionNanos = call.rejectionNanos;
         }
         held.add(call);
-        overload.addWaiting(1);
+        methodQueue.addWaiting(1);
         scheduleSweep();
         return call.tryCharge(bytes) ? call : null;
     }
@@ -132,19 +136,29 @@ final class CallBacklog {
         }
     }
 
-    /**
-     * If the backlog is too long for the timeouts, the oldest call would start too late to succeed.
-     */
     private void startCalls() {
         for (int i = 0; i < STARTS_PER_TASK && mayStart(); i++) {
             long now = nanoClock.getAsLong();
-            HeldCall oldest = startable.getFirst();
-            boolean isStale = now - oldest.arrivalNanos > oldest.expiryNanos - now;
-            (isStale ? startable.getLast() : oldest).start(now);
+            next(now).start(now);
         }
         channel.flush();
         isStartScheduled = false;
         scheduleStart();
+    }
+
+    /**
+     * Returns the oldest call that has the time to be suspended as long as the last one, or else
+     * the newest. An expired call comes first, to be rejected.
+     */
+    private HeldCall next(long now) {
+        for (HeldCall call : startable) {
+            long remainingNanos = call.expiryNanos - now;
+            if (remainingNanos > lastSuspensionNanos || remainingNanos <= 0) {
+
+                return call;
+            }
+        }
+        return startable.getLast();
     }
 
     private void scheduleSweep() {
@@ -263,7 +277,7 @@ final class CallBacklog {
 
         private void reject() {
             discard();
-            stream.reject(overload.reject());
+            stream.reject(methodQueue.reject());
         }
 
         /** Idempotent. */
@@ -272,7 +286,7 @@ final class CallBacklog {
                 return;
             }
             startable.remove(this);
-            overload.addWaiting(-1);
+            methodQueue.addWaiting(-1);
             heldBytes -= bytes;
             if (heldBytes == 0 || reservedBytes - heldBytes > 2 * STEP_BYTES) {
                 reservedBytes = heldBytes;

@@ -82,7 +82,7 @@ final class CallMemory implements InboundCall {
         boolean hasPausedUploads();
 
         /** Returns the backlog of the call's method. */
-        CallBacklog backlog(Overload overload);
+        CallBacklog backlog(MethodQueue methodQueue);
     }
 
     private final CallerIdentity caller;
@@ -102,6 +102,7 @@ final class CallMemory implements InboundCall {
     private boolean isExecuted;
 
     private boolean isSuspended;
+    private long suspendedNanos;
     private @Nullable CallBacklog backlog;
     private @Nullable Runnable onReceived;
     private long maxPauseNanos;
@@ -236,7 +237,7 @@ final class CallMemory implements InboundCall {
 
     private void endWait() {
         if (isSuspended && backlog != null) {
-            backlog.onResumed();
+            backlog.onResumed(suspendedNanos);
             backlog = null;
         }
         if (pausedUpload != null) {
@@ -246,8 +247,8 @@ final class CallMemory implements InboundCall {
     }
 
     @Override
-    public void awaitRequest(long maxWaitNanos, Overload overload, Runnable onReceived) {
-        this.backlog = transport.backlog(overload);
+    public void awaitRequest(long maxWaitNanos, MethodQueue methodQueue, Runnable onReceived) {
+        this.backlog = transport.backlog(methodQueue);
         backlog.addReceiving(1);
         this.maxPauseNanos = maxWaitNanos;
         this.onReceived = onReceived;
@@ -263,7 +264,7 @@ final class CallMemory implements InboundCall {
         if (hasGrownWindow) { // large requests must not delay small ones
             backlog = null;
         } else if (backlog != null) {
-            backlog.onSuspended();
+            suspendedNanos = backlog.onSuspended();
         }
         isSuspended = true;
         if (callBytes > 0) {

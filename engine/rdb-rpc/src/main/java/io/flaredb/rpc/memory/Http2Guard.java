@@ -259,13 +259,13 @@ final class Http2Guard {
         }
 
         @Override
-        public CallBacklog backlog(InboundCall.Overload overload) {
+        public CallBacklog backlog(InboundCall.MethodQueue methodQueue) {
             return backlogs.computeIfAbsent(
                     path,
                     _ ->
                             new CallBacklog(
                                     context.channel(),
-                                    overload,
+                                    methodQueue,
                                     nanoClock,
                                     onEvicted ->
                                             waitingPool.newReservation(

@@ -13,9 +13,9 @@ public interface InboundCall {
     long MAX_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     /** The queue of a method, as the transport sees it. */
-    interface Overload {
+    interface MethodQueue {
         /** Returns whether calls of any connection are waiting. */
-        boolean isPresent();
+        boolean hasWaitingCalls();
 
         void addWaiting(int calls);
 
@@ -48,7 +48,7 @@ public interface InboundCall {
      * is no memory for a large request, flow control keeps it at the client for up to {@code
      * maxWaitNanos}.
      */
-    default void awaitRequest(long maxWaitNanos, Overload overload, Runnable onReceived) {
+    default void awaitRequest(long maxWaitNanos, MethodQueue methodQueue, Runnable onReceived) {
         onReceived.run();
     }
 

@@ -48,7 +48,7 @@ public final class AdmissionControl implements AutoCloseable {
     private static final long MIN_BYTES = 256 << 10;
 
     private static final long RESERVE_BYTES = 64 << 10;
-    private static final long QUANTUM_BYTES = 8 << 10;
+    private static final long QUANTUM_BYTES = 16 << 10;
     private static final long MIN_LARGE_BYTES = 4 << 20;
     private static final Executor SWEEPER =
             CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
@@ -112,8 +112,7 @@ public final class AdmissionControl implements AutoCloseable {
                                 ? new GuardedCall<>(
                                                 call,
                                                 entrance,
-                                                new MethodOverload(
-                                                        entrance.smallRequests, rejection))
+                                                new UnaryQueue(entrance.smallRequests, rejection))
                                         .start(next, headers)
                                 : Contexts.interceptCall(
                                         Context.current().withValue(ENTRANCE, entrance),
@@ -224,17 +223,17 @@ public final class AdmissionControl implements AutoCloseable {
         }
     }
 
-    private final class MethodOverload implements InboundCall.Overload {
+    private final class UnaryQueue implements InboundCall.MethodQueue {
         private final AdmissionQueue queue;
         private final Status rejection;
 
-        MethodOverload(AdmissionQueue queue, Status rejection) {
+        UnaryQueue(AdmissionQueue queue, Status rejection) {
             this.queue = queue;
             this.rejection = rejection;
         }
 
         @Override
-        public boolean isPresent() {
+        public boolean hasWaitingCalls() {
             return queue.isCongested();
         }
 
@@ -253,22 +252,22 @@ public final class AdmissionControl implements AutoCloseable {
     /** Withholds the handler's demand for the request until the call is admitted. */
     private static final class GuardedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private final Entrance entrance;
-        private final InboundCall.Overload overload;
+        private final InboundCall.MethodQueue methodQueue;
         private final @Nullable Deadline deadline = Context.current().getDeadline();
         private volatile AdmissionQueue.@Nullable Ticket ticket;
         private volatile boolean hasEnded;
         private int demand;
 
-        GuardedCall(ServerCall<Q, R> call, Entrance entrance, InboundCall.Overload overload) {
+        GuardedCall(ServerCall<Q, R> call, Entrance entrance, InboundCall.MethodQueue methodQueue) {
             super(call);
             this.entrance = entrance;
-            this.overload = overload;
+            this.methodQueue = methodQueue;
         }
 
         Listener<Q> start(ServerCallHandler<Q, R> handler, Metadata headers) {
             Listener<Q> listener = handler.startCall(this, headers);
             entrance.inbound.awaitRequest(
-                    InboundCall.maxWaitNanos(remainingNanos()), overload, this::enqueue);
+                    InboundCall.maxWaitNanos(remainingNanos()), methodQueue, this::enqueue);
             return new SimpleForwardingServerCallListener<>(listener) {
                 @Override
                 public void onHalfClose() {
@@ -312,7 +311,7 @@ public final class AdmissionControl implements AutoCloseable {
                 return;
             }
             if (!isAdmitted) {
-                close(overload.reject(), InboundCall.retryPushback());
+                close(methodQueue.reject(), InboundCall.retryPushback());
             } else if (entrance.inbound.tryResume()) {
                 super.request(demand);
             }

@@ -886,8 +886,8 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return Bytes.wrap(key.toByteArray());
     }
 
-    long leaderlessNanos() {
+    boolean hasLostQuorum() {
         RaftGroup<ApplyResult> running = group;
-        return running == null ? 0 : running.leaderlessNanos();
+        return running != null && running.hasLostQuorum();
     }
 }

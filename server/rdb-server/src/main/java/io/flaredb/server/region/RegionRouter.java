@@ -8,7 +8,6 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.storage.RegionId;
 import java.util.LinkedHashSet;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -18,7 +17,6 @@ import org.jspecify.annotations.Nullable;
  * before it has joined a cluster; until then it has no regions. Thread-safe.
  */
 public final class RegionRouter {
-    private static final long ELECTION_NANOS = TimeUnit.SECONDS.toNanos(3);
 
     private final LongSupplier clusterId;
     private final Supplier<@Nullable PeerRegistry> peers;
@@ -163,8 +161,6 @@ public final class RegionRouter {
         PeerRegistry registry = peers.get();
         return registry != null
                 && registry.all().stream()
-                        .anyMatch(peer ->
-                                peer.leaderlessNanos() > ELECTION_NANOS
-                                        && peer.range().contains(key));
+                        .anyMatch(peer -> peer.hasLostQuorum() && peer.range().contains(key));
     }
 }

@@ -41,15 +41,21 @@ public final class StallProbe {
         this.madeNoProgress = madeNoProgress;
     }
 
-    /** Returns a probe that submits an empty task to an event loop and checks that it has run. */
-    public static StallProbe ofEventLoop(Executor loop) {
+    /**
+     * Returns a probe that submits an empty task to an event loop and checks that it has run.
+     *
+     * @param progress changes while the loop runs other tasks, so that it is only busy
+     */
+    public static StallProbe ofEventLoop(Executor loop, LongSupplier progress) {
+        Delta moved = new Delta(progress);
         AtomicBoolean queued = new AtomicBoolean();
         return new StallProbe(
                 "an event loop is blocked",
                 THREAD_SAMPLES,
                 () -> {
+                    boolean hasMoved = moved.next() != 0;
                     if (queued.getAndSet(true)) {
-                        return true;
+                        return !hasMoved;
                     }
                     try {
                         loop.execute(() -> queued.set(false));

@@ -17,12 +17,18 @@ class StallProbeTest {
 
     @Test
     void eventLoopIsStalledUntilItRunsTasksAgain() {
-        StallProbe probe = StallProbe.ofEventLoop(loop::add);
+        StallProbe probe = StallProbe.ofEventLoop(loop::add, () -> 0);
 
         assertThat(stalls(probe, () -> {})).isTrue();
         assertThat(loop).hasSize(1);
         loop.remove().run();
         assertThat(probe.sample()).isFalse();
+    }
+
+    @Test
+    void eventLoopWithALongBacklogIsNotStalled() {
+        assertThat(stalls(StallProbe.ofEventLoop(loop::add, now::get), now::incrementAndGet))
+                .isFalse();
     }
 
     @Test
@@ -34,7 +40,8 @@ class StallProbeTest {
                     }
                 };
 
-        assertThat(stalls(StallProbe.ofEventLoop(loop::add), runEveryFourthSample)).isFalse();
+        assertThat(stalls(StallProbe.ofEventLoop(loop::add, () -> 0), runEveryFourthSample))
+                .isFalse();
     }
 
     @Test
