@@ -222,27 +222,26 @@ public final class PdLocator {
     }
 
     /** Updates the members and the leader in the background, if the cluster is known. */
-    public void refresh() {
-        if (clusterId != 0) {
-            search(REFRESH_TIMEOUT_NANOS);
-        }
+    public CompletableFuture<?> refresh() {
+        return clusterId == 0
+                ? CompletableFuture.completedFuture(null)
+                : search(REFRESH_TIMEOUT_NANOS);
     }
 
     /**
      * Like {@link #refresh}, but asks only the cached leader unless it fails or reports a change.
      */
-    public void refreshFromLeader() {
+    public CompletableFuture<?> refreshFromLeader() {
         Server cached = leader;
         if (cached == null) {
-            refresh();
-            return;
+            return refresh();
         }
-        probe(cached.address(), REFRESH_TIMEOUT_NANOS)
-                .whenComplete((info, error) -> {
-                    if (!cached.info().equals(info)) {
-                        refresh();
-                    }
-                });
+        return probe(cached.address(), REFRESH_TIMEOUT_NANOS)
+                .handle((info, error) -> cached.info().equals(info))
+                .thenCompose(isSame ->
+                        isSame
+                                ? CompletableFuture.completedFuture(cached)
+                                : search(REFRESH_TIMEOUT_NANOS));
     }
 
     /**

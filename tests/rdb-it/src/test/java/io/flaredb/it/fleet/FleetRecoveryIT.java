@@ -71,6 +71,7 @@ class FleetRecoveryIT {
         try (NodeCluster cluster =
                 new NodeCluster(directory, FleetIT.nodesWithDefaultHeap(directory)).init()) {
             try {
+
                 run(cluster);
             } finally {
                 stopped = true;
@@ -90,13 +91,11 @@ class FleetRecoveryIT {
             clients.add(new BusyClient(cluster.client(options), i));
         }
         log("connected in " + time);
-        for (BusyClient client : clients) {
-            client.start();
-            await().atMost(FlareProcess.DEADLINE)
-                    .pollInterval(Duration.ofMillis(5))
-                    .until(client::hasLease);
-        }
+        clients.forEach(BusyClient::grant);
         awaitAll("a lease", time, BusyClient::hasLease);
+
+        clients.forEach(BusyClient::contend);
+        awaitAll("its turn at a lock", time, client -> client.hasLocked);
 
         cluster.node(0).kill();
         cluster.node(1).kill();
@@ -110,7 +109,6 @@ class FleetRecoveryIT {
                         .formatted(retries.get() / OUTAGE_BEYOND_TTL.toSeconds()));
 
         clients.forEach(client -> client.hasLocked = false);
-        lostLeases.set(0);
 
         time.reset().start();
         long earlierElections = countElections(cluster);
@@ -122,6 +120,7 @@ class FleetRecoveryIT {
                 .until(() -> countElections(cluster) >= earlierElections + 2);
         long elections = countElections(cluster);
         awaitAll("a lease", time, BusyClient::hasLease);
+        lostLeases.set(0);
         LeaseId unrenewed = admin.leases().grantUnmanaged(TTL);
         awaitAll("the event", time, client -> client.notified);
         awaitAll("its turn at a lock", time, client -> client.hasLocked);
@@ -176,17 +175,12 @@ class FleetRecoveryIT {
                     .untilAsserted(() -> db.watches().watch(FleetMember.KEY, _ -> notified = true));
         }
 
-        void start() {
-            grant();
-            contend();
-        }
-
         boolean hasLease() {
             Lease current = lease;
             return current != null && current.isValid();
         }
 
-        private void grant() {
+        void grant() {
             if (stopped) {
                 return;
             }
@@ -204,7 +198,7 @@ class FleetRecoveryIT {
                             });
         }
 
-        private void contend() {
+        void contend() {
             if (stopped) {
                 return;
             }

@@ -53,6 +53,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
@@ -218,9 +219,11 @@ public final class DefaultFlareDb implements FlareDb {
                         Duration.ZERO,
                         leaseTimer);
         Executor leaseExecutor = leaseCompletions.relayTo(executor);
+        Supplier<Duration> coordinationTimeout =
+                () -> backend.coordinationTimeout(options.timeout());
         this.renewer =
                 new LeaseRenewer(
-                        new KeepAliveSender(coordinationKv, options),
+                        new KeepAliveSender(coordinationKv, options, coordinationTimeout),
                         leaseTimer::after,
                         System::nanoTime,
                         leaseLossCallbacks,
@@ -238,7 +241,8 @@ public final class DefaultFlareDb implements FlareDb {
         this.lockLifecycle =
                 new OperationRunner.Lifecycle(options.withMaxInFlight(MAX_LOCK_OPERATIONS));
         this.lockWatchManager = WatchManager.forLocks(backend, leaseTimer, options.metrics());
-        OperationRunner forLocks = OperationRunner.direct(options, lockLifecycle);
+        OperationRunner forLocks =
+                OperationRunner.direct(options, lockLifecycle).withTimeout(coordinationTimeout);
         this.recipes =
                 new RecipeClient(
                         new AsyncCasClient(

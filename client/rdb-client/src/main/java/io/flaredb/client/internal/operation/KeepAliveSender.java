@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.operation;
 
+import com.google.common.collect.Comparators;
 import com.google.common.collect.Lists;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.AccessDeniedException;
@@ -12,16 +13,20 @@ import io.flaredb.net.flow.Futures;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 
 /** Sends the requests of automatically renewed leases, with one renewal per region. Thread-safe. */
 public final class KeepAliveSender implements LeaseTransport {
     private final KvSender kv;
     private final Duration maxTimeout;
+    private final Supplier<Duration> overloadTimeout;
     private final OperationRunner runner;
 
-    public KeepAliveSender(KvSender kv, FlareDbOptions options) {
+    public KeepAliveSender(
+            KvSender kv, FlareDbOptions options, Supplier<Duration> overloadTimeout) {
         this.kv = kv;
         this.maxTimeout = options.timeout();
+        this.overloadTimeout = overloadTimeout;
         // Separate permits, so that an application at its in-flight limit does not lose its leases.
         this.runner =
                 OperationRunner.direct(
@@ -30,8 +35,12 @@ public final class KeepAliveSender implements LeaseTransport {
 
     @Override
     public void renew(List<LeaseId> ids, Duration timeout, RenewalListener listener) {
+        // A longer timeout also delays the hedged attempt, for which a short lease has no time.
         Deadline deadline =
-                Deadline.after(timeout.compareTo(maxTimeout) < 0 ? timeout : maxTimeout);
+                Deadline.after(
+                        Comparators.max(
+                                Comparators.min(timeout, maxTimeout),
+                                Comparators.min(timeout.dividedBy(2), overloadTimeout.get())));
         KeyPartitioner.group(kv, ids, LeaseId::bytes, deadline)
                 .whenComplete((groups, error) -> {
                     if (error != null) {

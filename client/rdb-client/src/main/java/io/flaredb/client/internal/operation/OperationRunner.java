@@ -16,11 +16,13 @@ import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.typed.DecodingException;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,11 +55,16 @@ public final class OperationRunner {
 
     private final FlareDbOptions options;
     private final Lifecycle lifecycle;
+    private final Supplier<Duration> timeout;
     private final @Nullable Executor
             completionExecutor; // null: complete on the thread that has the result
 
     private OperationRunner(
-            FlareDbOptions options, Lifecycle lifecycle, @Nullable Executor completionExecutor) {
+            FlareDbOptions options,
+            Lifecycle lifecycle,
+            @Nullable Executor completionExecutor,
+            Supplier<Duration> timeout) {
+        this.timeout = timeout;
         this.options = options;
         this.lifecycle = lifecycle;
         this.completionExecutor = completionExecutor;
@@ -67,12 +74,17 @@ public final class OperationRunner {
      * Returns a runner for the blocking API. The network thread wakes the waiting thread directly.
      */
     public static OperationRunner direct(FlareDbOptions options, Lifecycle lifecycle) {
-        return new OperationRunner(options, lifecycle, null);
+        return new OperationRunner(options, lifecycle, null, options::timeout);
+    }
+
+    /** Returns a runner that asks for the timeout of each operation. */
+    public OperationRunner withTimeout(Supplier<Duration> timeout) {
+        return new OperationRunner(options, lifecycle, completionExecutor, timeout);
     }
 
     /** Returns a runner for the asynchronous API, whose dependent stages may block. */
     public static OperationRunner dispatching(FlareDbOptions options, Lifecycle lifecycle) {
-        return new OperationRunner(options, lifecycle, options.executor());
+        return new OperationRunner(options, lifecycle, options.executor(), options::timeout);
     }
 
     /**
@@ -138,7 +150,7 @@ public final class OperationRunner {
         long startNanos = measured ? System.nanoTime() : 0;
         CompletableFuture<A> running;
         try {
-            running = operation.apply(Deadline.after(options.timeout()));
+            running = operation.apply(Deadline.after(timeout.get()));
         } catch (RuntimeException e) { // for example, an invalid request
             running = CompletableFuture.failedFuture(e);
         } catch (Error e) {

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.pd;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.retry.AttemptTimeouts;
+import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
@@ -41,6 +42,9 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
      */
     private static final int REFRESHES_PER_SEARCH = 12;
 
+    private static final int REFRESH_BACKOFF_FACTOR = 50;
+    private static final long MAX_REFRESH_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(30);
+
     final ChannelPool channels;
     final Timer timer;
     private final PdLocator locator;
@@ -49,23 +53,32 @@ sealed class PdConnection implements PdLocator.Transport permits StorePdConnecti
         this.channels = channels;
         this.timer = timer;
         this.locator = new PdLocator(endpoints.stream().map(HostAndPort::toString).toList(), this);
-        scheduleRefresh(1);
+        scheduleRefresh(1, 0);
     }
 
     /** A client that has cached its routes sends no other request that would update the members. */
-    private void scheduleRefresh(long number) {
+    private void scheduleRefresh(long number, long backoffNanos) {
         timer.after(
-                PdLocator.REFRESH_INTERVAL.toNanos(),
+                PdLocator.REFRESH_INTERVAL.toNanos() + backoffNanos,
                 () -> {
                     if (!timer.isClosed() && !channels.isClosed()) {
-                        scheduleRefresh(number + 1);
-                        if (searchesAtRefresh(number)) {
-                            locator.refresh();
-                        } else {
-                            locator.refreshFromLeader();
-                        }
+                        refresh(number);
                     }
                 });
+    }
+
+    private void refresh(long number) {
+        long startNanos = System.nanoTime();
+        (searchesAtRefresh(number) ? locator.refresh() : locator.refreshFromLeader())
+                .whenComplete((server, error) ->
+                        scheduleRefresh(
+                                number + 1, refreshBackoffNanos(System.nanoTime() - startNanos)));
+    }
+
+    /** Keeps the refreshes of many clients from overloading a slow PD. */
+    long refreshBackoffNanos(long durationNanos) {
+        return Backoff.jitter(
+                Math.min(REFRESH_BACKOFF_FACTOR * durationNanos, MAX_REFRESH_BACKOFF_NANOS));
     }
 
     boolean searchesAtRefresh(long number) {

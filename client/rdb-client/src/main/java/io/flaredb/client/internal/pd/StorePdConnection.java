@@ -54,4 +54,9 @@ public final class StorePdConnection extends PdConnection implements PdChannel {
         channels.close();
         timer.close();
     }
+
+    @Override
+    long refreshBackoffNanos(long durationNanos) {
+        return 0;
+    }
 }

@@ -27,6 +27,7 @@ final class LeasePool {
     private static final int MAX_IDLE = 256;
     private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(5);
     private static final long REVOKE_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long MAX_REVOKE_RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private final AsyncLeaseClient leases;
     private final CoordinationLoop loop;
@@ -138,9 +139,13 @@ final class LeasePool {
                 revoked -> revocations.remove(lease.id()),
                 error -> {
                     revocations.remove(lease.id());
-                    if (isTransient(error)
-                            && System.nanoTime() - startNanos < lease.ttl.toNanos()) {
-                        loop.after(REVOKE_RETRY_NANOS, () -> revoke(lease, startNanos));
+                    long spentNanos = System.nanoTime() - startNanos;
+                    if (isTransient(error) && spentNanos < lease.ttl.toNanos()) {
+                        loop.after(
+                                Math.max(
+                                        REVOKE_RETRY_NANOS,
+                                        Math.min(spentNanos / 2, MAX_REVOKE_RETRY_NANOS)),
+                                () -> revoke(lease, startNanos));
                     }
                 });
     }

@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
@@ -68,6 +69,8 @@ final class LockQueue {
     private Delay linger = Delay.none();
     private Delay retry = Delay.none();
     private Delay holderCheck = Delay.none();
+    private CompletableFuture<Optional<VersionedValue>> holderRead =
+            CompletableFuture.completedFuture(Optional.empty());
     private boolean choosingWindow;
     private boolean everLoaded;
     private boolean closed;
@@ -215,9 +218,12 @@ final class LockQueue {
 
     /** A holder with a stale view can hand the lock to a waiter that the watch does not cover. */
     private void checkHolder() {
-        if (!waiters.isEmpty() && (!mirror.isSynced() || !window.contains(waiters.lastKey()))) {
+        if (holderRead.isDone()
+                && !waiters.isEmpty()
+                && (!mirror.isSynced() || !window.contains(waiters.lastKey()))) {
+            holderRead = cas.get(keys.name());
             loop.when(
-                    cas.get(keys.name()),
+                    holderRead,
                     holder ->
                             holder.flatMap(VersionedValue::lease)
                                     .ifPresent(lease ->

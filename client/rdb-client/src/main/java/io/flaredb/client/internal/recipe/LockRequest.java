@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.recipe;
 
+import com.google.common.primitives.Longs;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
@@ -20,6 +21,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -42,6 +44,9 @@ final class LockRequest implements LockManager.Contender {
 
     /** With a shorter timeout, a stale view could make the request miss a free lock. */
     private static final long MIN_NANOS_TO_TRUST_VIEW = TimeUnit.SECONDS.toNanos(1);
+
+    private static final int OVERLOAD_BACKOFF_FACTOR = 5;
+    private static final long MAX_OVERLOAD_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     /** The timeout of a request that waits without a limit. */
     static final long NO_TIMEOUT = Long.MAX_VALUE;
@@ -67,6 +72,12 @@ final class LockRequest implements LockManager.Contender {
     private boolean inFlight;
     private boolean timedOut;
     private boolean cancelled;
+
+    /** Whether the lease has no key, except for that of a write in flight. */
+    private boolean isJoining;
+
+    /** The time spent on successful operations since the last failure, while joining the queue. */
+    private long joiningNanos;
 
     /** Whether the request has found the lock taken or has failed once, so that it may time out. */
     private boolean attempted;
@@ -162,12 +173,14 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void join() {
+        isJoining = true;
         LockQueue queue = manager.queue(keys);
         LockKeys.Waiter last = queue != null && queue.showsFront() ? queue.lastWaiter() : null;
         if (last != null && timeoutNanos >= MIN_NANOS_TO_TRUST_VIEW) {
             enqueueAfter(last.ticket());
             return;
         }
+
         send(
                 manager.cas.scan(keys.range(), LAST_KEY),
                 entries -> {
@@ -188,6 +201,7 @@ final class LockRequest implements LockManager.Contender {
                 manager.cas.put(keys.name(), 0, newValue(), attachment()),
                 outcome -> {
                     if (outcome instanceof CasResult.Swapped created) {
+                        isJoining = false;
                         acquired(created.version());
                     } else {
                         enqueueAfter(0);
@@ -207,7 +221,13 @@ final class LockRequest implements LockManager.Contender {
         waiterValue = newValue();
         mustVerify = false;
         viewIsStale = false;
-        send(manager.cas.put(key, waiterValue, attachment()), version -> waiterVersion = version);
+        send(
+                manager.cas.put(key, waiterValue, attachment()),
+                version -> {
+                    waiterVersion = version;
+                    isJoining = false;
+                    joiningNanos = 0;
+                });
     }
 
     private void awaitLock(Bytes key) {
@@ -304,11 +324,13 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private <T> void send(CompletableFuture<T> operation, Consumer<T> onResponse) {
+        long startNanos = System.nanoTime();
         inFlight = true;
         manager.loop.when(
                 operation,
                 response -> {
                     inFlight = false;
+                    joiningNanos += isJoining ? System.nanoTime() - startNanos : 0;
                     if (!result.isDone()) {
                         onResponse.accept(response);
                         advance();
@@ -327,12 +349,31 @@ final class LockRequest implements LockManager.Contender {
             fail(error);
             return;
         }
-        discardLease();
+        if (isJoining && error instanceof UnavailableException) { // it had no effect
+            unsubscribe();
+        } else {
+            discardLease();
+        }
         if (!leaseEnded) { // an idle lease may have been revoked, which says nothing about the lock
             attempted = true;
             outage = error;
         }
-        retry = manager.loop.after(backoff.nextDelayNanos(), this::advance);
+        // Slow responses mean overload, in which contenders that all start again would all fail
+        // again.
+        long overloadNanos =
+                leaseEnded
+                        ? 0
+                        : Longs.min(
+                                OVERLOAD_BACKOFF_FACTOR * joiningNanos,
+                                ttl.toNanos(),
+                                Math.max(0, timeoutNanos / 4),
+                                MAX_OVERLOAD_BACKOFF_NANOS);
+        joiningNanos = 0;
+        retry =
+                manager.loop.after(
+                        backoff.nextDelayNanos()
+                                + ThreadLocalRandom.current().nextLong(overloadNanos + 1),
+                        this::advance);
         advance();
     }
 

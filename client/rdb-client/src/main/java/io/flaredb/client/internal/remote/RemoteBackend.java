@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.remote;
 
+import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.ActivitySample;
@@ -44,6 +45,7 @@ import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.region.SplitRegionResponse;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -51,6 +53,9 @@ import java.util.concurrent.CompletableFuture;
  * The backend for a cluster that is reached over gRPC through its placement driver. Thread-safe.
  */
 public final class RemoteBackend implements Backend {
+    private static final int OVERLOAD_FACTOR = 4;
+    private static final Duration MAX_OVERLOAD_TIMEOUT = Duration.ofSeconds(20);
+
     private final ClientThreads threads;
     private final ChannelPool channels;
 
@@ -112,8 +117,8 @@ public final class RemoteBackend implements Backend {
         this.pdChannels = threads.newRequestPool(identity);
         this.coordinationChannels = threads.newCoordinationPool(identity);
         this.probeChannels = threads.newProbePool(identity);
-        this.retry = new RetryLoop(timer, metrics);
-        this.renewalRetry = new RetryLoop(timer, metrics);
+        this.retry = new RetryLoop(timer, metrics, threads::tryAcquireRetry);
+        this.renewalRetry = new RetryLoop(timer, metrics, threads::tryAcquireCoordinationRetry);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
         RegionLocator locator = new RegionLocator(placement, health);
@@ -177,6 +182,16 @@ public final class RemoteBackend implements Backend {
     @Override
     public KvSender coordinationKv() {
         return coordinationKv;
+    }
+
+    @Override
+    public Duration coordinationTimeout(Duration timeout) {
+        return coordinationChannels.hasSlowServer()
+                ? Comparators.max(
+                        timeout,
+                        Comparators.min(
+                                timeout.multipliedBy(OVERLOAD_FACTOR), MAX_OVERLOAD_TIMEOUT))
+                : timeout;
     }
 
     @Override

@@ -237,6 +237,9 @@ final class RemoteWatchTransport implements WatchTransport {
                 return;
             }
             long maxNanos = isFrequent ? MAX_SILENCE_NANOS : MAX_INFREQUENT_SILENCE_NANOS;
+            if (channels.isLagging()) { // the response may be waiting in this client
+                maxNanos += MAX_SILENCE_NANOS;
+            }
             long silentNanos = call.waitingNanos();
             if (silentNanos >= maxNanos) { // unless a large response is in transit
                 silentNanos = channels.nanosSinceBulkRead(route.address());

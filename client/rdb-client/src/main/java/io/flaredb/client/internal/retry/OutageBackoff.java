@@ -31,6 +31,11 @@ public final class OutageBackoff {
         return Backoff.jitter(Math.min(MAX_NANOS, excessNanos / OUTAGE_DIVISOR));
     }
 
+    /** Returns whether the failures have lasted longer than a failover. */
+    synchronized boolean isProlonged() {
+        return failing && lastFailureNanos - firstFailureNanos > FAILOVER_NANOS;
+    }
+
     /** Ends the outage. */
     public void onSuccess() {
         if (failing) { // avoids a contended write for every operation

@@ -9,6 +9,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -34,15 +35,22 @@ public final class RetryLoop implements AutoCloseable {
 
     private final Timer timer;
     private final ClientMetrics metrics;
+    private final BooleanSupplier outagePermits;
     private final OutageBackoff clientOutage = new OutageBackoff(); // spans successive operations
     private volatile boolean closed;
 
     public RetryLoop(Timer timer) {
-        this(timer, ClientMetrics.NONE);
+        this(timer, ClientMetrics.NONE, () -> true);
     }
 
-    /** Creates a loop that reports its retries. */
-    public RetryLoop(Timer timer, ClientMetrics metrics) {
+    /**
+     * Creates a loop that reports its retries.
+     *
+     * @param outagePermits returns false to postpone a retry while no operation has succeeded for
+     *     seconds
+     */
+    public RetryLoop(Timer timer, ClientMetrics metrics, BooleanSupplier outagePermits) {
+        this.outagePermits = outagePermits;
         this.timer = timer;
         this.metrics = metrics;
     }
@@ -169,11 +177,13 @@ public final class RetryLoop implements AutoCloseable {
         private void resumeAfterBackoff(RetryableException reason) {
             if (closed) {
                 fail(clientClosed());
-            } else if (hasTimeAfter(0)) {
+            } else if (!hasTimeAfter(0)) {
+                giveUp(reason);
+            } else if (clientOutage.isProlonged() && !outagePermits.getAsBoolean()) {
+                backOff(reason);
+            } else {
                 metrics.requestRetried();
                 startAttempt();
-            } else {
-                giveUp(reason);
             }
         }
 
@@ -259,6 +269,10 @@ public final class RetryLoop implements AutoCloseable {
                 startAttempt();
                 return;
             }
+            backOff(failed);
+        }
+
+        private void backOff(RetryableException failed) {
             // The backoff adds jitter for clients that were given the same minimum delay.
             long delayNanos =
                     Math.max(failed.minDelayNanos(), outageDelayNanos()) + backoff.nextDelayNanos();

@@ -18,6 +18,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -54,6 +55,14 @@ public interface Backend extends AutoCloseable {
      */
     default KvSender coordinationKv() {
         return kv();
+    }
+
+    /**
+     * Returns the timeout for a renewal or a step of a lock. It is longer while the cluster
+     * responds slowly, because the client would only repeat the request.
+     */
+    default Duration coordinationTimeout(Duration timeout) {
+        return timeout;
     }
 
     WatchTransport watches();

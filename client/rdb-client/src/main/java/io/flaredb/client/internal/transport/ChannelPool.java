@@ -114,6 +114,10 @@ public final class ChannelPool implements AutoCloseable {
             return channel.getState(false) == ConnectivityState.READY;
         }
 
+        boolean isSlow() {
+            return isConnected() && liveness.isSlow();
+        }
+
         void resetBackoff() {
             long now = System.nanoTime();
             long last = lastRetryNanos.get();
@@ -530,10 +534,21 @@ public final class ChannelPool implements AutoCloseable {
         if (loops.isLagging() && !loops.tryAcquireRecovery()) {
             return loops.isBorrowed(); // a busy store must still notice a failover
         }
-        if (!hasReadSince(address, System.nanoTime() - silenceNanos)) {
+        if (!hasReadSince(address, System.nanoTime() - silenceNanos)
+                && !connection(address).isSlow()) {
             reconnect(address);
         }
         return true;
+    }
+
+    /** Returns whether this client's own event loops are late. */
+    public boolean isLagging() {
+        return loops.isLagging();
+    }
+
+    /** Returns whether a server responds, but has recently been slow. */
+    public boolean hasSlowServer() {
+        return connections.values().stream().anyMatch(Connection::isSlow);
     }
 
     MonitoredLoops loops() {

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.transport;
 
+import com.google.common.util.concurrent.RateLimiter;
 import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
@@ -9,6 +10,7 @@ import java.util.Map;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,6 +23,8 @@ public final class ClientThreads implements AutoCloseable {
      * nodes.
      */
     private static final int MAX_RECENT_SEARCHES = 32;
+
+    private static final int RETRIES_PER_SECOND = 50;
 
     private static final Map<Object, Group> GROUPS = new HashMap<>(); // guarded by itself
 
@@ -36,6 +40,8 @@ public final class ClientThreads implements AutoCloseable {
         final MonitoredLoops probes = new MonitoredLoops(1);
         final Map<String, Timer> timers = new HashMap<>();
         final Semaphore searchPermits = new Semaphore(MAX_RECENT_SEARCHES);
+        final RateLimiter retries = RateLimiter.create(RETRIES_PER_SECOND);
+        final RateLimiter coordinationRetries = RateLimiter.create(RETRIES_PER_SECOND);
         int references;
 
         Group(@Nullable EventLoopGroup requestLoops) {
@@ -108,6 +114,21 @@ public final class ClientThreads implements AutoCloseable {
      */
     public Semaphore searchPermits() {
         return group.searchPermits;
+    }
+
+    /**
+     * Limits retries while the event loops lag. Otherwise the retries of many clients delay each
+     * other until none succeeds in time.
+     */
+    public boolean tryAcquireRetry() {
+        return Stream.of(group.requests, group.watches, group.coordination)
+                        .noneMatch(MonitoredLoops::isLagging)
+                || group.retries.tryAcquire();
+    }
+
+    /** Like {@link #tryAcquireRetry}, for leases and locks. */
+    public boolean tryAcquireCoordinationRetry() {
+        return !group.coordination.isLagging() || group.coordinationRetries.tryAcquire();
     }
 
     /** Releases the reference. Close the pools first. Idempotent. */

@@ -31,7 +31,9 @@ public final class LivenessProbe {
     public static final long ANY_REPLICA = 0;
 
     private static final long PROBE_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
-    private static final long PEAK_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(5);
+    private static final long PEAK_MEMORY_NANOS = TimeUnit.SECONDS.toNanos(15);
+    private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+    private static final long MAX_SLOW_NANOS = TimeUnit.SECONDS.toNanos(4);
     private static final int GRACE_FACTOR = 3;
     private static final int MAX_REGIONS_PER_PROBE = 1_024;
 
@@ -110,12 +112,15 @@ public final class LivenessProbe {
             if (nextRegions.size() < MAX_REGIONS_PER_PROBE) {
                 nextRegions.add(regionId);
             }
+            long quietNanos = quietNanos(now, startNanos, attemptTimeoutNanos);
+            if (quietNanos > 0 && !isUnconfirmedSince(regionId, startNanos)) {
+                return quietNanos;
+            }
         }
         probe(firstCheckNanos(attemptTimeoutNanos));
         long halfNanos = attemptTimeoutNanos / 2;
         synchronized (this) {
-            Long unconfirmed = unconfirmedNanos.get(regionId);
-            if (unconfirmed == null || unconfirmed - startNanos < 0) {
+            if (!isUnconfirmedSince(regionId, startNanos)) {
                 // The probe gets half of the timeout even if this client was late in sending it.
                 silentNanos =
                         Longs.min(
@@ -126,6 +131,36 @@ public final class LivenessProbe {
             }
         }
         return Math.min(halfNanos, attemptTimeoutNanos - silentNanos);
+    }
+
+    /**
+     * Returns for how much longer an attempt needs no probe. The probes of many clients would
+     * otherwise outnumber their requests.
+     */
+    private synchronized long quietNanos(long now, long startNanos, long attemptTimeoutNanos) {
+        boolean isConfirmed = succeededNanos - startNanos > 0;
+        long slownessNanos =
+                isConfirmed ? succeededNanos - startNanos : isSlow() ? peakRoundTripNanos : 0;
+        return Math.min(GRACE_FACTOR * slownessNanos, 2 * attemptTimeoutNanos)
+                - (now - (isConfirmed ? succeededNanos : startNanos));
+    }
+
+    private synchronized boolean isUnconfirmedSince(long regionId, long nanoTime) {
+        Long unconfirmed = unconfirmedNanos.get(regionId);
+        return unconfirmed != null && unconfirmed - nanoTime >= 0;
+    }
+
+    /**
+     * Returns whether the server's recent slowness explains its silence, so that a new connection
+     * would not help.
+     */
+    synchronized boolean isSlow() {
+        long now = System.nanoTime();
+        return peakRoundTripNanos > SLOW_NANOS
+                && now - peakNanos < PEAK_MEMORY_NANOS
+                && !(probing
+                        && now - probedNanos
+                                > Math.min(2 * GRACE_FACTOR * peakRoundTripNanos, MAX_SLOW_NANOS));
     }
 
     /** A server that has recently been slow to respond to a probe may be silent for longer. */

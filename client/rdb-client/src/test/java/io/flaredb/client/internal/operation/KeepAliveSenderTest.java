@@ -56,7 +56,10 @@ class KeepAliveSenderTest {
     }
 
     private void renewAll(Reason denial) {
-        new KeepAliveSender(new DenyingRegion(denial), FlareDbOptions.defaults())
+        new KeepAliveSender(
+                        new DenyingRegion(denial),
+                        FlareDbOptions.defaults(),
+                        FlareDbOptions.defaults()::timeout)
                 .renew(
                         LEASES,
                         Duration.ofMinutes(1),

@@ -34,7 +34,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(60)
 class SlowStoreTest extends ReplicatedFixture {
     /** They take longer than the per-attempt timeout. */
-    private static final int PROBES = 6;
+    private static final int PROBES = 2;
 
     private final ScriptedLeadership leadership = new ScriptedLeadership();
     private final CompletableFuture<Boolean> respond = new CompletableFuture<>();
@@ -109,8 +109,7 @@ class SlowStoreTest extends ReplicatedFixture {
     private void assertFailsOverAfter(Runnable fault) {
         var requests = startSlowRequests();
         second.rejectFromNowOn(null);
-        await().until(() -> leadership.probes.get() > 1);
-
+        await().until(() -> leadership.probes.get() > 0);
         fault.run();
 
         requests.join();

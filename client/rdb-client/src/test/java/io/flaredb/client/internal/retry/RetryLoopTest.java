@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
@@ -46,6 +47,33 @@ class RetryLoopTest {
         var attempt = failing(new RetryableException("a"), new RetryableException("b"));
 
         assertThat(retry.run(distantDeadline, attempt).join()).isEqualTo("done");
+    }
+
+    @Test
+    void retriesNeedAPermitOnlyDuringALongOutage() {
+        AtomicInteger attempts = new AtomicInteger();
+        List<Integer> attemptsByRequest = new CopyOnWriteArrayList<>();
+        RetryLoop throttled =
+                new RetryLoop(
+                        timer,
+                        ClientMetrics.NONE,
+                        () ->
+                                attemptsByRequest.add(attempts.get())
+                                        && attemptsByRequest.size() == 3);
+
+        throttled
+                .run(
+                        distantDeadline,
+                        () -> {
+                            attempts.incrementAndGet();
+                            if (attemptsByRequest.isEmpty()) {
+                                throw new RetryableException("no leader");
+                            }
+                            return CompletableFuture.completedFuture("done");
+                        })
+                .join();
+
+        assertThat(attemptsByRequest).hasSize(3).containsOnly(attempts.get() - 1);
     }
 
     @Test
