@@ -50,6 +50,13 @@ public final class AdmissionControl implements AutoCloseable {
     private static final long RESERVE_BYTES = 64 << 10;
     private static final long QUANTUM_BYTES = 16 << 10;
     private static final long MIN_LARGE_BYTES = 4 << 20;
+
+    /**
+     * About 2,000 requests for leases and locks. They must keep their rate when other work delays
+     * them for seconds.
+     */
+    private static final long MIN_URGENT_BYTES = 4 << 20;
+
     private static final Executor SWEEPER =
             CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS, Runnable::run);
     private static final Context.Key<AdmissionQueue.Ticket> TICKET =
@@ -150,16 +157,19 @@ public final class AdmissionControl implements AutoCloseable {
     }
 
     private AdmissionQueue newQueue(QueueKey key) {
+        boolean isUrgent =
+                key.isCoordination()
+                        || key.method().getFullMethodName().endsWith("/LeaseKeepAlive");
         // The admitted requests must fit into the budgets behind the queue.
         long maxBytes = HeapBudget.FORWARDED_REQUESTS.bytes() / 4;
         return new AdmissionQueue(
                 new AdmissionQueue.Limits(
-                        key.isLarge() ? MIN_LARGE_BYTES : MIN_BYTES,
+                        key.isLarge() ? MIN_LARGE_BYTES : isUrgent ? MIN_URGENT_BYTES : MIN_BYTES,
                         maxBytes,
                         RESERVE_BYTES,
                         QUANTUM_BYTES),
                 nanoClock,
-                condition::lagMillis,
+                isUrgent ? () -> 0 : condition::lagMillis,
                 SWEEPER);
     }
 

@@ -111,8 +111,8 @@ class AdmissionControlTest {
     @Test
     void callsOfOtherStoresAndOfLockHoldersPass() {
         put(connect(UserAgents.STORE), 300);
-        put(connect(UserAgents.COORDINATION), LIMIT);
-        await().until(() -> decodedPuts.get() == 300 + 2 * LIMIT);
+        put(connect(UserAgents.COORDINATION), 1_000);
+        await().until(() -> decodedPuts.get() == 1_300 + LIMIT);
     }
 
     @Test
