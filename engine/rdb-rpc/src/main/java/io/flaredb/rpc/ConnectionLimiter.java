@@ -74,9 +74,9 @@ final class ConnectionLimiter {
 
     /**
      * A pass of a busy event loop can take a second. With few accepts in each, connections would
-     * time out in the kernel's queue.
+     * time out in the kernel's queue. With many, their handshakes would delay the open connections.
      */
-    private static final int MAX_ACCEPTS_PER_PASS = 512;
+    private static final int MAX_ACCEPTS_PER_PASS = 64;
 
     private static final int ACCEPTS_NEAR_LIMIT = 16;
 

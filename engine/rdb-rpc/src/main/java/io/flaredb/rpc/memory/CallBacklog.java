@@ -14,6 +14,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.SequencedSet;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
@@ -37,6 +38,9 @@ final class CallBacklog {
     private static final int STARTS_PER_TASK = 64;
     private static final long SWEEP_MILLIS = 50;
 
+    /** A paused connection may also carry renewals and keepalive pings. */
+    private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(3);
+
     /**
      * Rejections may be late by this fraction of the time that remains, so that they share packets.
      */
@@ -59,6 +63,7 @@ final class CallBacklog {
     }
 
     private final Channel channel;
+    private final RejectionBudget rejections;
     private final InboundCall.MethodQueue methodQueue;
     private final LongSupplier nanoClock;
     private final Function<Runnable, Reservation> reservations;
@@ -73,6 +78,8 @@ final class CallBacklog {
     private int receiving;
     private boolean isStartScheduled;
     private boolean isSweepScheduled;
+    private boolean isPaused;
+    private long resumeNanos;
 
     /**
      * @param reservations returns a reservation that has the given eviction handler
@@ -80,9 +87,11 @@ final class CallBacklog {
     CallBacklog(
             Channel channel,
             InboundCall.MethodQueue methodQueue,
+            RejectionBudget rejections,
             LongSupplier nanoClock,
             Function<Runnable, Reservation> reservations) {
         this.channel = channel;
+        this.rejections = rejections;
         this.methodQueue = methodQueue;
         this.nanoClock = nanoClock;
         this.reservations = reservations;
@@ -162,7 +171,7 @@ final class CallBacklog {
     }
 
     private void scheduleSweep() {
-        if (!isSweepScheduled && !held.isEmpty()) {
+        if (!isSweepScheduled && (isPaused || !held.isEmpty())) {
             isSweepScheduled = true;
             channel.eventLoop().schedule(this::sweep, SWEEP_MILLIS, TimeUnit.MILLISECONDS);
         }
@@ -182,6 +191,12 @@ final class CallBacklog {
             }
             nextRejectionNanos = now + minRemainingNanos;
             channel.flush();
+        }
+        if (isPaused) { // Netty would undo a pause that begins during a read.
+            isPaused =
+                    now - resumeNanos < 0
+                            && (methodQueue.hasWaitingCalls() || !rejections.tryResume(now));
+            channel.config().setAutoRead(!isPaused);
         }
         scheduleSweep();
     }
@@ -278,6 +293,14 @@ final class CallBacklog {
         private void reject() {
             discard();
             stream.reject(methodQueue.reject());
+            long now = nanoClock.getAsLong();
+            if (!rejections.tryCharge(now) && !isPaused) {
+                isPaused = true;
+                resumeNanos =
+                        now
+                                + ThreadLocalRandom.current()
+                                        .nextLong(MAX_PAUSE_NANOS / 2, MAX_PAUSE_NANOS);
+            }
         }
 
         /** Idempotent. */

@@ -82,6 +82,7 @@ final class Http2Guard {
     private final FairMemoryPool anonymousPool;
     private final FairMemoryPool rejectedPool;
     private final FairMemoryPool waitingPool;
+    private final RejectionBudget rejections;
     private final LongSupplier nanoClock;
 
     /** By the paths of the methods whose calls may wait. */
@@ -102,8 +103,10 @@ final class Http2Guard {
             FairMemoryPool rejectedPool,
             FairMemoryPool unsentPool,
             FairMemoryPool waitingPool,
+            RejectionBudget rejections,
             LongSupplier nanoClock) {
         this.waitingPool = waitingPool;
+        this.rejections = rejections;
         this.nanoClock = nanoClock;
         this.context = context;
         this.anonymousPool = anonymousPool;
@@ -266,6 +269,7 @@ final class Http2Guard {
                             new CallBacklog(
                                     context.channel(),
                                     methodQueue,
+                                    rejections,
                                     nanoClock,
                                     onEvicted ->
                                             waitingPool.newReservation(

@@ -60,6 +60,8 @@ public final class InboundMemoryLimiter {
     /** For paused uploads, and for the calls in a {@link CallBacklog}. */
     private final FairMemoryPool waitingCalls;
 
+    private final RejectionBudget rejections;
+
     /** Replaces the pools for calls and messages for callers without credentials. */
     private final FairMemoryPool anonymous;
 
@@ -87,6 +89,8 @@ public final class InboundMemoryLimiter {
         this.maxMessageBytes = maxMessageBytes;
         this.authenticates = authenticates;
         this.nanoClock = nanoClock;
+        this.rejections =
+                new RejectionBudget(RejectionBudget.DEFAULT_PER_SECOND, nanoClock.getAsLong());
     }
 
     /**
@@ -113,6 +117,7 @@ public final class InboundMemoryLimiter {
                                         rejectedCalls,
                                         unsentData,
                                         waitingCalls,
+                                        rejections,
                                         nanoClock);
                         return transport.toBuilder().set(GUARD, guard).build();
                     }

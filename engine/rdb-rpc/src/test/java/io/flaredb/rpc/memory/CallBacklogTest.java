@@ -22,6 +22,7 @@ class CallBacklogTest implements InboundCall.MethodQueue {
 
     private long nanos;
     private int waiting;
+    private boolean othersWait = true;
     private final List<String> started = new ArrayList<>();
     private final List<String> rejected = new ArrayList<>();
     private final EmbeddedChannel channel = new EmbeddedChannel();
@@ -30,6 +31,7 @@ class CallBacklogTest implements InboundCall.MethodQueue {
             new CallBacklog(
                     channel,
                     this,
+                    new RejectionBudget(1, 0),
                     () -> nanos,
                     onEvicted -> pool.newReservation(CallerIdentity.ANONYMOUS, channel, onEvicted));
 
@@ -39,12 +41,7 @@ class CallBacklogTest implements InboundCall.MethodQueue {
             var _ = backlog.onSuspended();
         }
         for (String name : List.of("a", "b", "c", "d")) {
-            Objects.requireNonNull(
-                            backlog.hold(
-                                    new NamedStream(name),
-                                    new DefaultHttp2Headers().add("grpc-timeout", "10S"),
-                                    CALL_BYTES))
-                    .append(Unpooled.EMPTY_BUFFER, true);
+            hold(name, CALL_BYTES);
             nanos += TimeUnit.SECONDS.toNanos(2);
         }
     }
@@ -76,6 +73,42 @@ class CallBacklogTest implements InboundCall.MethodQueue {
         assertThat(waiting).isEqualTo(2);
     }
 
+    @Test
+    void stopsReadingForAWhileAfterTooManyRejections() {
+        exceedRejectionBudget();
+        sweepAfterSeconds(1);
+        assertThat(channel.config().isAutoRead()).isFalse();
+        sweepAfterSeconds(2);
+        assertThat(channel.config().isAutoRead()).isTrue();
+    }
+
+    @Test
+    void readsAgainWhenTheServerHasCapacity() {
+        exceedRejectionBudget();
+        othersWait = false;
+        sweepAfterSeconds(0);
+        assertThat(channel.config().isAutoRead()).isTrue();
+    }
+
+    private void exceedRejectionBudget() {
+        hold("e", 1);
+        sweepAfterSeconds(10);
+        assertThat(rejected).hasSize(5);
+        assertThat(channel.config().isAutoRead()).isFalse();
+    }
+
+    private void sweepAfterSeconds(int seconds) {
+        nanos += TimeUnit.SECONDS.toNanos(seconds);
+        channel.advanceTimeBy(1, TimeUnit.SECONDS);
+        channel.runPendingTasks();
+    }
+
+    private void hold(String name, int bytes) {
+        Http2Headers headers = new DefaultHttp2Headers().add("grpc-timeout", "10S");
+        Objects.requireNonNull(backlog.hold(new NamedStream(name), headers, bytes))
+                .append(Unpooled.EMPTY_BUFFER, true);
+    }
+
     private void resumeAfterSeconds(int seconds) {
         backlog.onResumed(nanos - TimeUnit.SECONDS.toNanos(seconds));
         channel.runPendingTasks();
@@ -83,7 +116,7 @@ class CallBacklogTest implements InboundCall.MethodQueue {
 
     @Override
     public boolean hasWaitingCalls() {
-        return true;
+        return othersWait;
     }
 
     @Override
