@@ -32,7 +32,9 @@ class RaftMessageStreamTest {
         responded.get(30, TimeUnit.SECONDS);
 
         assertThat(stream.isLowOnDiskSpace(sentNanos)).isTrue();
-        assertThat(stream.isLowOnDiskSpace(System.nanoTime() + RaftMessageStream.DISK_REPORT_NANOS))
+        assertThat(
+                        stream.isLowOnDiskSpace(
+                                System.nanoTime() + RaftMessageStream.REPORT_VALIDITY_NANOS))
                 .isFalse();
     }
 

@@ -45,6 +45,11 @@ public final class ReadPool implements AutoCloseable {
         }
     }
 
+    /**
+     * A client's scans have their own place in the queue, so that its other reads can pass them.
+     */
+    private record Scanner(Object client) {}
+
     private final ThreadPoolExecutor threads;
     private final ReadLimits limits;
     private final RequestMemoryBudget budget;
@@ -54,8 +59,10 @@ public final class ReadPool implements AutoCloseable {
     private final FairQueue<Task> ready = new FairQueue<>();
     private final FairQueue<Task> postponed = new FairQueue<>();
     private final Multiset<Object> runningExpensive = HashMultiset.create();
+    private final Multiset<Object> runningScans = HashMultiset.create();
     private final Multiset<String> runningUsers = HashMultiset.create();
     private int unassigned; // the ready reads whose call has returned without a read
+    private int readyScans;
     private long endedRuns;
 
     public ReadPool(ReadLimits limits) {
@@ -86,7 +93,19 @@ public final class ReadPool implements AutoCloseable {
      *     closed
      */
     public void submit(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
-        Task task = new Task(caller, requestBytes, read);
+        submit(new Task(caller, requestBytes, false, read));
+    }
+
+    /**
+     * Like {@link #submit(CallerIdentity, int, Consumer)}, for a page of a scan or count. These may
+     * occupy a quarter of the threads, because they use the CPU for long.
+     */
+    public void submitScan(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
+        submit(new Task(caller, requestBytes, true, read));
+    }
+
+    private void submit(Task task) {
+        int requestBytes = task.requestBytes;
         reserve(requestBytes);
         if (!quota.tryReserve(task.user, task.quotaBytes(), limits.maxQueuedBytes() * 3 / 4)) {
             release(requestBytes);
@@ -96,6 +115,7 @@ public final class ReadPool implements AutoCloseable {
             synchronized (this) {
                 threads.execute(this::runNext);
                 ready.add(task.client, task);
+                readyScans += task.client instanceof Scanner ? 1 : 0;
             }
         } catch (RejectedExecutionException | OutOfMemoryError e) { // OOM: cannot create a thread
             task.releaseMemory();
@@ -118,6 +138,7 @@ public final class ReadPool implements AutoCloseable {
     private synchronized @Nullable Task takeAfter(Task ended) {
         endedRuns++;
         runningUsers.remove(ended.user);
+        runningScans.remove(ended.client);
         Task next = postponed.poll(client -> mayRun(client) && mayRunExpensive(client));
         if (next == null) {
             return takeReady();
@@ -131,12 +152,22 @@ public final class ReadPool implements AutoCloseable {
         Task next = unassigned == 0 ? null : ready.poll(this::mayRun);
         if (next != null) {
             unassigned--;
+            if (next.client instanceof Scanner) {
+                readyScans--;
+                runningScans.add(next.client);
+            }
             runningUsers.add(next.user);
         }
         return next;
     }
 
     private boolean mayRun(Object client) {
+        if (client instanceof Scanner(Object owner)) {
+            int maxScans = Math.max(2, limits.threads() / 4);
+            return runningScans.size() < maxScans
+                    && runningScans.count(client) < maxScans - 1
+                    && mayRun(owner);
+        }
         return !(client instanceof String user)
                 || user.isEmpty()
                 || runningUsers.count(user) < Math.max(1, limits.threads() * 3 / 4);
@@ -163,12 +194,13 @@ public final class ReadPool implements AutoCloseable {
         int reports;
         boolean isExpensive;
 
-        Task(CallerIdentity caller, int requestBytes, Consumer<ReadProgress> read) {
+        Task(CallerIdentity caller, int requestBytes, boolean isScan, Consumer<ReadProgress> read) {
             this.user = caller.userName();
-            this.client =
+            Object owner =
                     user.isEmpty()
                             ? Objects.<Object>requireNonNullElse(caller.address(), user)
                             : user;
+            this.client = isScan ? new Scanner(owner) : owner;
             this.requestBytes = requestBytes;
             this.read = read;
         }
@@ -253,7 +285,7 @@ public final class ReadPool implements AutoCloseable {
      * changes whenever a read completes.
      */
     public synchronized long backlogPosition() {
-        return threads.getQueue().isEmpty() && unassigned == 0 ? 0 : endedRuns + 1;
+        return threads.getQueue().isEmpty() && unassigned <= readyScans ? 0 : endedRuns + 1;
     }
 
     private synchronized void dropQueued() {

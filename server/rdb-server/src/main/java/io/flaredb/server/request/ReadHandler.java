@@ -6,6 +6,7 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.RegionErrors;
@@ -15,6 +16,7 @@ import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.DataCorruptionException;
+import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -34,6 +36,9 @@ final class ReadHandler {
                     RequestFailure.Code.CANCELLED, "the caller cancelled the read", null);
 
     private static final CompletableFuture<?> NO_WAIT = CompletableFuture.completedFuture(null);
+
+    private static final Set<KvMethod<?, ?>> SCANS =
+            Set.of(KvMethod.RAW_SCAN, KvMethod.CAS_SCAN, KvMethod.RAW_COUNT, KvMethod.CAS_COUNT);
 
     /** A read, and the state of the replica that must not change until the read has finished. */
     private record CheckedRead<R>(
@@ -235,10 +240,13 @@ final class ReadHandler {
             return;
         }
         try {
-            pool.submit(
-                    request.context().caller(),
-                    checked.read().retainedBytes(),
-                    progress -> run(checked, request, progress));
+            CallerIdentity caller = request.context().caller();
+            Consumer<ReadProgress> task = progress -> run(checked, request, progress);
+            if (SCANS.contains(request.method())) {
+                pool.submitScan(caller, checked.read().retainedBytes(), task);
+            } else {
+                pool.submit(caller, checked.read().retainedBytes(), task);
+            }
         } catch (RuntimeException e) {
             request.fail(e);
         }

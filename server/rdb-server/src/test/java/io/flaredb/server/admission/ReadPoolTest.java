@@ -67,6 +67,29 @@ class ReadPoolTest {
     }
 
     @Test
+    void floodOfScansLeavesThreadsForOtherReadsAndIsNoStall() {
+        CountDownLatch disk = new CountDownLatch(1);
+        try {
+            for (int i = 0; i < 100; i++) {
+                pool.submitScan(
+                        CallerIdentity.NODE,
+                        0,
+                        _ -> {
+                            awaitUninterruptibly(disk);
+                            done.incrementAndGet();
+                        });
+            }
+            pool.submit(done::incrementAndGet);
+            pool.submitScan(CallerIdentity.user("other"), 0, _ -> done.incrementAndGet());
+            await().until(() -> done.get() == 2 && pool.backlogPosition() == 0);
+        } finally {
+            disk.countDown();
+        }
+        pool.close();
+        assertThat(done).hasValue(102);
+    }
+
+    @Test
     void servesClientsInRoundRobinOrder() {
         List<String> order = new CopyOnWriteArrayList<>();
         CountDownLatch disk = new CountDownLatch(1);

@@ -24,7 +24,7 @@ public final class UnaryCall<R> implements StreamObserver<R> {
 
     /** The status of a call that the store rejected with a pushback. */
     public static final Status PUSHBACK =
-            Status.RESOURCE_EXHAUSTED.withDescription("has no capacity for more large requests");
+            Status.RESOURCE_EXHAUSTED.withDescription("has no capacity for more requests");
 
     private final CompletableFuture<R> result = new CompletableFuture<>();
     private final ClientCall<?, R> call;
