@@ -125,7 +125,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
         store.fromNowOn(new Step.Pushback());
         assertUnavailable(
                 () -> shortTimeoutClient().raw().put(KEY, large),
-                "has no capacity for more large requests");
+                "has no capacity for more requests");
     }
 
     @ParameterizedTest
