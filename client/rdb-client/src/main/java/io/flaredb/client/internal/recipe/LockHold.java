@@ -222,6 +222,9 @@ final class LockHold implements Leadership, LockManager.Contender {
 
     /** Starts the release. The future completes on the loop. May be called on any thread. */
     CompletableFuture<Void> release() {
+        if (!isHeld()) { // the timer that reports the loss may be late
+            markLost();
+        }
         closing = true;
         manager.loop.execute(this::startRelease);
         return released;
