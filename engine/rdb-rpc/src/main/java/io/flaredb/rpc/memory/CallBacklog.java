@@ -38,6 +38,9 @@ final class CallBacklog {
     private static final int STARTS_PER_TASK = 64;
     private static final long SWEEP_MILLIS = 50;
 
+    /** Spares a bystander that has only a few calls. */
+    private static final int REJECTIONS_PER_PAUSE = 4;
+
     /** A paused connection may also carry renewals and keepalive pings. */
     private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(3);
 
@@ -78,6 +81,7 @@ final class CallBacklog {
     private int receiving;
     private boolean isStartScheduled;
     private boolean isSweepScheduled;
+    private int excessRejections; // since the last sweep
     private boolean isPaused;
     private long resumeNanos;
 
@@ -192,13 +196,26 @@ final class CallBacklog {
             nextRejectionNanos = now + minRemainingNanos;
             channel.flush();
         }
-        if (isPaused) { // Netty would undo a pause that begins during a read.
+        updatePause(now);
+        scheduleSweep();
+    }
+
+    /** Must not run during a read, after which Netty would undo a pause. */
+    private void updatePause(long now) {
+        if (excessRejections >= REJECTIONS_PER_PAUSE && channel.config().isAutoRead()) {
+            isPaused = true;
+            resumeNanos =
+                    now
+                            + ThreadLocalRandom.current()
+                                    .nextLong(MAX_PAUSE_NANOS / 2, MAX_PAUSE_NANOS);
+        }
+        excessRejections = 0;
+        if (isPaused) {
             isPaused =
                     now - resumeNanos < 0
                             && (methodQueue.hasWaitingCalls() || !rejections.tryResume(now));
             channel.config().setAutoRead(!isPaused);
         }
-        scheduleSweep();
     }
 
     /** Gives up the newer half of the calls. */
@@ -293,13 +310,8 @@ final class CallBacklog {
         private void reject() {
             discard();
             stream.reject(methodQueue.reject());
-            long now = nanoClock.getAsLong();
-            if (!rejections.tryCharge(now) && !isPaused) {
-                isPaused = true;
-                resumeNanos =
-                        now
-                                + ThreadLocalRandom.current()
-                                        .nextLong(MAX_PAUSE_NANOS / 2, MAX_PAUSE_NANOS);
+            if (!rejections.tryCharge(nanoClock.getAsLong())) {
+                excessRejections++;
             }
         }
 

@@ -83,6 +83,14 @@ class CallBacklogTest implements InboundCall.MethodQueue {
     }
 
     @Test
+    void keepsReadingAConnectionThatHasFewRejections() {
+        hold("e", 1);
+        sweepAfterSeconds(10);
+        assertThat(rejected).hasSize(5);
+        assertThat(channel.config().isAutoRead()).isTrue();
+    }
+
+    @Test
     void readsAgainWhenTheServerHasCapacity() {
         exceedRejectionBudget();
         othersWait = false;
@@ -91,9 +99,9 @@ class CallBacklogTest implements InboundCall.MethodQueue {
     }
 
     private void exceedRejectionBudget() {
-        hold("e", 1);
+        List.of("e", "f", "g", "h").forEach(name -> hold(name, 1));
         sweepAfterSeconds(10);
-        assertThat(rejected).hasSize(5);
+        assertThat(rejected).hasSize(8);
         assertThat(channel.config().isAutoRead()).isFalse();
     }
 

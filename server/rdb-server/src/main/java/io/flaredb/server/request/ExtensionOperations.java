@@ -140,7 +140,8 @@ final class ExtensionOperations {
                 (region, progress) ->
                         responseOf(query.read().apply(region, progress), scope.firstKey(), region),
                 Footprint.NONE,
-                query.delay());
+                query.delay(),
+                /* isLongScan= */ false);
     }
 
     private static Function<RegionPeer, @Nullable ExtensionResponse> wrapping(

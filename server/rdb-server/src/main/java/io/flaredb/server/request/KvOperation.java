@@ -55,6 +55,7 @@ sealed interface KvOperation<R> {
      *     progress unless a page bounds its work.
      * @param footprint the CAS keys whose intents the read must wait for
      * @param delay postpones the read after ReadIndex; null for no delay
+     * @param isLongScan whether the read may visit many keys without reporting its progress
      */
     record Read<R>(
             KeyScope scope,
@@ -62,8 +63,12 @@ sealed interface KvOperation<R> {
             @Nullable Function<RegionPeer, @Nullable R> fromMemory,
             BiFunction<RegionPeer, ReadProgress, R> read,
             Footprint footprint,
-            @Nullable Function<RegionPeer, CompletableFuture<?>> delay)
+            @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
+            boolean isLongScan)
             implements KvOperation<R> {
+        /** Covers the scans of a lock's queue. */
+        private static final int MAX_SHORT_SCAN_KEYS = 256;
+
         Read(
                 KeyScope scope,
                 int retainedBytes,
@@ -76,7 +81,8 @@ sealed interface KvOperation<R> {
                     fromMemory,
                     (region, _) -> read.apply(region),
                     footprint,
-                    null);
+                    null,
+                    false);
         }
 
         Read(
@@ -85,6 +91,18 @@ sealed interface KvOperation<R> {
                 @Nullable Function<RegionPeer, @Nullable R> fromMemory,
                 Function<RegionPeer, R> read) {
             this(scope, retainedBytes, fromMemory, read, Footprint.NONE);
+        }
+
+        /** Returns this read as a scan of up to this many keys. */
+        Read<R> scanning(int maxKeys) {
+            return new Read<>(
+                    scope,
+                    retainedBytes,
+                    fromMemory,
+                    read,
+                    footprint,
+                    delay,
+                    maxKeys > MAX_SHORT_SCAN_KEYS);
         }
 
         @Override

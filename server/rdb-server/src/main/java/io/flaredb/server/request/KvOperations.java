@@ -187,20 +187,21 @@ final class KvOperations {
         boolean reverse = request.getReverse();
         boolean keysOnly = request.getKeysOnly();
         return new Read<>(
-                new KeyScope.ScanRange(range, reverse),
-                request.getSerializedSize(),
-                null,
-                source.bind(
-                        request.getContext(),
-                        (data, bounds, _) ->
-                                ResponseMapper.rawScan(
-                                        data.scan(
-                                                new RangeScan(
-                                                        range.intersect(bounds),
-                                                        limit,
-                                                        maxResponseBytes,
-                                                        reverse,
-                                                        keysOnly)))));
+                        new KeyScope.ScanRange(range, reverse),
+                        request.getSerializedSize(),
+                        null,
+                        source.bind(
+                                request.getContext(),
+                                (data, bounds, _) ->
+                                        ResponseMapper.rawScan(
+                                                data.scan(
+                                                        new RangeScan(
+                                                                range.intersect(bounds),
+                                                                limit,
+                                                                maxResponseBytes,
+                                                                reverse,
+                                                                keysOnly)))))
+                .scanning(limit);
     }
 
     private KvOperation<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest request) {
@@ -315,22 +316,23 @@ final class KvOperations {
         boolean reverse = request.getReverse();
         boolean keysOnly = request.getKeysOnly();
         return new Read<>(
-                new KeyScope.ScanRange(range, reverse),
-                request.getSerializedSize(),
-                null,
-                source.bind(
-                        request.getContext(),
-                        (data, bounds, time) ->
-                                ResponseMapper.casScan(
-                                        data.scanVersioned(
-                                                new RangeScan(
-                                                        range.intersect(bounds),
-                                                        limit,
-                                                        maxResponseBytes,
-                                                        reverse,
-                                                        keysOnly)),
-                                        time)),
-                Footprint.reading(range));
+                        new KeyScope.ScanRange(range, reverse),
+                        request.getSerializedSize(),
+                        null,
+                        source.bind(
+                                request.getContext(),
+                                (data, bounds, time) ->
+                                        ResponseMapper.casScan(
+                                                data.scanVersioned(
+                                                        new RangeScan(
+                                                                range.intersect(bounds),
+                                                                limit,
+                                                                maxResponseBytes,
+                                                                reverse,
+                                                                keysOnly)),
+                                                time)),
+                        Footprint.reading(range))
+                .scanning(limit);
     }
 
     private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {
@@ -364,14 +366,16 @@ final class KvOperations {
             Function<KeyRange, Footprint> footprint) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         return new Read<>(
-                new KeyScope.ScanRange(range, false),
-                request.getSerializedSize(),
-                null,
-                source.bind(
-                        request.getContext(),
-                        (data, bounds, _) ->
-                                ResponseMapper.count(counter.apply(data, range.intersect(bounds)))),
-                footprint.apply(range));
+                        new KeyScope.ScanRange(range, false),
+                        request.getSerializedSize(),
+                        null,
+                        source.bind(
+                                request.getContext(),
+                                (data, bounds, _) ->
+                                        ResponseMapper.count(
+                                                counter.apply(data, range.intersect(bounds)))),
+                        footprint.apply(range))
+                .scanning(COUNT_PAGE_KEYS);
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {

@@ -16,7 +16,6 @@ import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.DataCorruptionException;
-import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -36,9 +35,6 @@ final class ReadHandler {
                     RequestFailure.Code.CANCELLED, "the caller cancelled the read", null);
 
     private static final CompletableFuture<?> NO_WAIT = CompletableFuture.completedFuture(null);
-
-    private static final Set<KvMethod<?, ?>> SCANS =
-            Set.of(KvMethod.RAW_SCAN, KvMethod.CAS_SCAN, KvMethod.RAW_COUNT, KvMethod.CAS_COUNT);
 
     /** A read, and the state of the replica that must not change until the read has finished. */
     private record CheckedRead<R>(
@@ -242,7 +238,7 @@ final class ReadHandler {
         try {
             CallerIdentity caller = request.context().caller();
             Consumer<ReadProgress> task = progress -> run(checked, request, progress);
-            if (SCANS.contains(request.method())) {
+            if (checked.read().isLongScan()) {
                 pool.submitScan(caller, checked.read().retainedBytes(), task);
             } else {
                 pool.submit(caller, checked.read().retainedBytes(), task);
