@@ -2,7 +2,7 @@
  * Raft replication with one group per region. This package holds the value types, options,
  * exceptions and callback interfaces that the subpackages and their callers share.
  *
- * <p>Start at {@link io.flaredb.raft.group.RaftHost}, which runs the groups of one store. A caller
+ * <p>Start at {@link io.flaredb.raft.group.JRaftHost}, which runs the groups of one store. A caller
  * implements {@link io.flaredb.raft.StateMachine} and proposes entries through {@link
  * io.flaredb.raft.group.RaftGroup}. The consensus algorithm is SOFAJRaft's; other modules do not
  * use its types.

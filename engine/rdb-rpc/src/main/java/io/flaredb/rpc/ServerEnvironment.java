@@ -26,6 +26,7 @@ import java.util.Set;
  * @param accessControl authenticates and authorizes callers; it is enabled if the port has TLS
  * @param readiness receives the server's readiness check
  * @param condition whether the server is reachable and has the right time
+ * @param scheduler the source of threads, timers and randomness
  */
 public record ServerEnvironment(
         TimeSource clock,
@@ -35,7 +36,8 @@ public record ServerEnvironment(
         ConnectionLimits connectionLimits,
         AccessControl accessControl,
         ReadinessRegistry readiness,
-        ServerCondition condition) {
+        ServerCondition condition,
+        TaskScheduler scheduler) {
     /** A registry that turns metrics off. Hot paths compare with it and skip their timing. */
     public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
 
@@ -49,7 +51,8 @@ public record ServerEnvironment(
                     ConnectionLimits.DEFAULT,
                     AccessControl.DISABLED,
                     ReadinessRegistry.NONE,
-                    ServerCondition.UNMONITORED);
+                    ServerCondition.UNMONITORED,
+                    TaskScheduler.SYSTEM);
 
     /** Enables access control if the port has TLS, so that TLS alone never exposes the data. */
     public ServerEnvironment {
@@ -68,7 +71,21 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
-                condition);
+                condition,
+                scheduler);
+    }
+
+    public ServerEnvironment withScheduler(TaskScheduler value) {
+        return new ServerEnvironment(
+                clock,
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                accessControl,
+                readiness,
+                condition,
+                value);
     }
 
     public ServerEnvironment withMeterRegistry(MeterRegistry value) {
@@ -80,7 +97,8 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
-                condition);
+                condition,
+                scheduler);
     }
 
     public ServerEnvironment withCredentials(ServerCredentials server, ChannelCredentials channel) {
@@ -92,7 +110,8 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
-                condition);
+                condition,
+                scheduler);
     }
 
     public ServerEnvironment withConnectionLimits(ConnectionLimits value) {
@@ -104,7 +123,8 @@ public record ServerEnvironment(
                 value,
                 accessControl,
                 readiness,
-                condition);
+                condition,
+                scheduler);
     }
 
     public ServerEnvironment withAccessControl(AccessControl value) {
@@ -116,7 +136,8 @@ public record ServerEnvironment(
                 connectionLimits,
                 value,
                 readiness,
-                condition);
+                condition,
+                scheduler);
     }
 
     public ServerEnvironment withReadiness(ReadinessRegistry value) {
@@ -128,7 +149,8 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 value,
-                condition);
+                condition,
+                scheduler);
     }
 
     /**
@@ -144,7 +166,8 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
-                new ServerCondition(value));
+                new ServerCondition(value),
+                scheduler);
     }
 
     /**

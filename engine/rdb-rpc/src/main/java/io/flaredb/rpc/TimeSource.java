@@ -6,8 +6,8 @@ import java.util.function.LongSupplier;
  * The clocks on which a server bases its decisions, such as timestamps, session expiry and failure
  * detection. Both suppliers must be thread-safe and must not block.
  *
- * <p>Code that must follow real time uses the system clock instead: waits that block a thread, disk
- * I/O timing, and Raft's timers and leases, for which JRaft reads the system clock itself.
+ * <p>Timeouts and durations use {@link TaskScheduler#nanoTime} instead. JRaft reads the system
+ * clock itself.
  *
  * @param wallClock milliseconds since the Unix epoch; may jump in either direction
  * @param monotonicClock nanoseconds since an arbitrary origin; never decreases

@@ -1,5 +1,6 @@
 package io.flaredb.server;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
@@ -17,6 +18,7 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -54,7 +56,6 @@ import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
 import java.nio.file.Path;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -62,9 +63,13 @@ import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -85,6 +90,7 @@ public final class StoreNode implements AutoCloseable {
     static final Duration STOP_GRACE = Duration.ofSeconds(10);
 
     private final Path dataDir;
+    private final TaskScheduler scheduler;
     private final StorageEngine engine;
     private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
@@ -102,13 +108,13 @@ public final class StoreNode implements AutoCloseable {
     private final WatchHandler watches;
     private final PolicyFile policy;
     private final ClusterVersion clusterVersion = new ClusterVersion();
-    private final ServiceDirectory services = new ServiceDirectory(this::triggerHeartbeat);
+    private final ServiceDirectory services;
 
     /**
      * Identifies this process to the placement driver, which rejects requests for this store from
      * any other sender, including a process that uses a copy of the data directory.
      */
-    private final long incarnation = new SecureRandom().nextLong(1, Long.MAX_VALUE);
+    private final long incarnation;
 
     private volatile StoreIdentity identity;
     private volatile @Nullable StoreIdentity
@@ -129,10 +135,14 @@ public final class StoreNode implements AutoCloseable {
         this.identity = identity;
         this.options = options;
         this.onFatal = onFatal;
+        this.scheduler = options.environment().scheduler();
+        this.services = new ServiceDirectory(scheduler, this::triggerHeartbeat);
+        this.incarnation = scheduler.random().nextLong(1, Long.MAX_VALUE);
         ClusterVersion.registerGauge(
                 options.environment().meterRegistry(), "store", clusterVersion::get);
         this.policy =
                 new PolicyFile(
+                        scheduler,
                         dataDir,
                         identity.clusterId(),
                         engine::checkDirectoryNotReplaced,
@@ -141,7 +151,7 @@ public final class StoreNode implements AutoCloseable {
             PolicyReceiver.registerGauge(
                     options.environment().meterRegistry(), "store", policy::revision);
         }
-        this.readPool = new ReadPool(options.readLimits());
+        this.readPool = new ReadPool(scheduler, options.readLimits());
         options.environment()
                 .newMetricGroup()
                 .gauge(
@@ -153,6 +163,7 @@ public final class StoreNode implements AutoCloseable {
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
         this.historyRetention =
                 new HistoryRetention(
+                        scheduler,
                         engine.replicas().diskSpace(),
                         options.watchLimits().historyBytes(),
                         options.watchLimits().historyAge(),
@@ -161,6 +172,7 @@ public final class StoreNode implements AutoCloseable {
                         onFatal);
         this.transactions =
                 new TransactionCoordinator(
+                        scheduler,
                         engine,
                         readPool,
                         this::regions,
@@ -178,6 +190,7 @@ public final class StoreNode implements AutoCloseable {
                         onFatal);
         this.leases =
                 new LeaseMonitor(
+                        scheduler,
                         engine,
                         new LeaseLookup(this::cluster),
                         options.environment().newMetricGroup(),
@@ -187,6 +200,7 @@ public final class StoreNode implements AutoCloseable {
                         router, this::cluster, options.environment().newMetricGroup());
         this.snapshotSteps =
                 new SnapshotParticipant(
+                        scheduler,
                         engine,
                         router,
                         this::regions,
@@ -222,15 +236,15 @@ public final class StoreNode implements AutoCloseable {
         BanDetector.checkNotBanned(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
         try {
-            StoreIdentity identity =
-                    engine.identity()
-                            .orElseGet(() ->
-                                    new StoreIdentity(ProcessRole.STORE, UUID.randomUUID(), 0, 0));
+
             if (engine.identity().isEmpty()) {
                 // Persist the UUID first, so that registration is idempotent across a crash.
-                engine.writeIdentity(identity);
+                RandomGenerator random = options.environment().scheduler().random();
+                UUID uuid = new UUID(random.nextLong(), random.nextLong());
+                engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, uuid, 0, 0));
             }
-            return new StoreNode(dataDir, engine, identity, options, onFatal);
+            return new StoreNode(
+                    dataDir, engine, engine.identity().orElseThrow(), options, onFatal);
         } catch (RuntimeException | Error e) {
             engine.close();
             throw e;
@@ -422,10 +436,10 @@ public final class StoreNode implements AutoCloseable {
      *     stays set.
      */
     public boolean awaitLeaders(Duration timeout) {
-        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        long deadlineNanos = scheduler.nanoTime() + timeout.toNanos();
         for (RegionPeer region : regions()) {
             while (region.state().leader() == null) {
-                if (System.nanoTime() - deadlineNanos >= 0
+                if (scheduler.nanoTime() - deadlineNanos >= 0
                         || Thread.currentThread().isInterrupted()) {
                     return false;
                 }
@@ -628,15 +642,23 @@ public final class StoreNode implements AutoCloseable {
             return;
         }
         drained = true;
-        current.expiry().tickAll(options.electionTimeout());
+        awaitBriefly("logging the region time", current.expiry().tickAll());
         current.transferAllLeadership(options.electionTimeout());
-        long deadlineNanos = System.nanoTime() + STOP_GRACE.toNanos();
+        long deadlineNanos = scheduler.nanoTime() + STOP_GRACE.toNanos();
         while (!writeAdmission.isIdle()) {
-            if (System.nanoTime() - deadlineNanos >= 0) {
+            if (scheduler.nanoTime() - deadlineNanos >= 0) {
                 log.warn("writes are still in flight after {}; continuing shutdown", STOP_GRACE);
                 return;
             }
             LockSupport.parkNanos(POLL_INTERVAL_NANOS);
+        }
+    }
+
+    private void awaitBriefly(String step, Future<?> done) {
+        try {
+            Uninterruptibles.getUninterruptibly(done, options.electionTimeout());
+        } catch (ExecutionException | TimeoutException e) {
+            log.info("{} did not complete for all regions: {}", step, e.toString());
         }
     }
 

@@ -7,6 +7,7 @@ import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
+import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.checkpoint.PolicyFile;
@@ -90,8 +91,8 @@ record StoreRuntime(
             Consumer<Throwable> onFatal) {
         StoreAddressCache addresses = new StoreAddressCache();
         addresses.update(pd.stores(self.clusterId()));
-        RaftHost host =
-                RaftHost.open(
+        JRaftHost host =
+                JRaftHost.open(
                         engine,
                         new RaftOptions(
                                 self.clusterId(),
@@ -103,7 +104,9 @@ record StoreRuntime(
                         onFatal);
         host.publishMetrics(options.environment());
         host.adaptTo(options.environment().condition());
-        HeartbeatScheduler heartbeats = new HeartbeatScheduler(options.heartbeatInterval());
+        HeartbeatScheduler heartbeats =
+                new HeartbeatScheduler(
+                        options.environment().scheduler(), options.heartbeatInterval());
         GrpcStoreAdminClient storeAdmin =
                 new GrpcStoreAdminClient(
                         addresses,
@@ -181,6 +184,7 @@ record StoreRuntime(
                 heartbeats,
                 heartbeatTask,
                 new StoreCompactor(
+                        options.environment().scheduler(),
                         engine,
                         host,
                         options.heartbeatInterval().dividedBy(2),
@@ -189,6 +193,7 @@ record StoreRuntime(
                 recoverer,
                 banDetector,
                 new ExpiryScheduler(
+                        options.environment().scheduler(),
                         engine,
                         regions,
                         deadlineSources(engine),

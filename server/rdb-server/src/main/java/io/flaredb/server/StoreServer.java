@@ -104,6 +104,7 @@ public final class StoreServer implements AutoCloseable {
         try {
             checkpoints =
                     new CheckpointFile(
+                            options.environment().scheduler(),
                             dataDir,
                             node.engine()::checkDirectoryNotReplaced,
                             options.environment().clock());
@@ -171,6 +172,7 @@ public final class StoreServer implements AutoCloseable {
                         () -> node.assignedIdentity().clusterId(), node.policy()::install));
         server.add(
                 new CheckpointService(
+                        options.environment().scheduler(),
                         checkpoints,
                         node.policy(),
                         pd,
@@ -373,6 +375,7 @@ public final class StoreServer implements AutoCloseable {
                     server.add(
                             checkingTargetHost(
                                     new StoreService(
+                                            options.environment().scheduler(),
                                             node.identity(),
                                             node.compactor(),
                                             node.recoverer(),

@@ -11,7 +11,7 @@ import io.flaredb.shaded.jraft.error.RaftError;
 import org.jspecify.annotations.Nullable;
 
 /** Maps JRaft status codes to {@link RaftFailure} exceptions. */
-record JRaftStatusMapper(RaftGroup<?> group) {
+record JRaftStatusMapper(JRaftGroup<?> group) {
     /** Maps the failure of an operation that had no effect or is always safe to retry. */
     RaftFailure of(Status status) {
         @Nullable RaftError error = status.getRaftError();
@@ -33,7 +33,7 @@ record JRaftStatusMapper(RaftGroup<?> group) {
      */
     RaftFailure ofConfigurationChange(Status status) {
         return status.getRaftError() == RaftError.EPERM
-                        && !RaftGroup.NOT_LEADER.equals(status.getErrorMsg())
+                        && !JRaftGroup.NOT_LEADER.equals(status.getErrorMsg())
                 ? new RaftOutcomeUnknownException(
                         "the outcome of the configuration change is unknown: "
                                 + status.getErrorMsg())

@@ -33,7 +33,7 @@ final class LeaderEvictor {
     }
 
     /** Starts the transfers that are due. Call it every {@link #INTERVAL_MILLIS}. */
-    void check(Diagnosis diagnosis, Collection<RaftGroup<?>> groups) {
+    void check(Diagnosis diagnosis, Collection<JRaftGroup<?>> groups) {
         checks++;
         if (!diagnosis.unreachable()) {
             groups.forEach(group -> group.additions().setSuspended(false));
@@ -42,7 +42,7 @@ final class LeaderEvictor {
             attempts.clear();
             return;
         }
-        for (RaftGroup<?> group : groups) {
+        for (JRaftGroup<?> group : groups) {
             try {
                 if (group.state().role() == GroupState.Role.LEADER) {
                     evict(group, diagnosis);
@@ -53,7 +53,7 @@ final class LeaderEvictor {
         }
     }
 
-    private void evict(RaftGroup<?> group, Diagnosis diagnosis) {
+    private void evict(JRaftGroup<?> group, Diagnosis diagnosis) {
         Attempts earlier = attempts.getOrDefault(group.region(), new Attempts(0, 0));
         if (checks < earlier.nextCheck()) {
             return;

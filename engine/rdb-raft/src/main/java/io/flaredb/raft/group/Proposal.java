@@ -14,11 +14,11 @@ import org.jspecify.annotations.Nullable;
 /** A pending proposal: the JRaft closure that returns an entry's result to its proposer. */
 final class Proposal<R> implements Closure {
     private final CompletableFuture<R> outcome = new CompletableFuture<>();
-    private final RaftGroup<R> group;
+    private final JRaftGroup<R> group;
     private final byte[] bytes;
     private final @Nullable Object decoded;
 
-    Proposal(RaftGroup<R> group, byte[] bytes, @Nullable Object decoded) {
+    Proposal(JRaftGroup<R> group, byte[] bytes, @Nullable Object decoded) {
         this.group = group;
         this.bytes = bytes;
         this.decoded = decoded;

@@ -1,6 +1,5 @@
 package io.flaredb.raft.group;
 
-import com.google.protobuf.Message;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupListener;
@@ -8,39 +7,12 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
-import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
-import io.flaredb.raft.jraft.JRaftExecutors;
-import io.flaredb.raft.jraft.PeerIdCodec;
-import io.flaredb.raft.log.RaftLogEditor;
-import io.flaredb.raft.snapshot.ExportableReplica;
-import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
-import io.flaredb.shaded.jraft.Closure;
-import io.flaredb.shaded.jraft.Node;
-import io.flaredb.shaded.jraft.Status;
-import io.flaredb.shaded.jraft.closure.ReadIndexClosure;
-import io.flaredb.shaded.jraft.conf.Configuration;
-import io.flaredb.shaded.jraft.core.NodeImpl;
-import io.flaredb.shaded.jraft.entity.PeerId;
-import io.flaredb.shaded.jraft.entity.Task;
-import io.flaredb.shaded.jraft.error.RaftError;
-import io.flaredb.shaded.jraft.option.ReadOnlyOption;
-import io.flaredb.shaded.jraft.rpc.RpcRequestClosure;
-import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.storage.RegionId;
-import java.nio.ByteBuffer;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
-import java.util.function.Function;
-import java.util.function.LongSupplier;
-import java.util.function.Supplier;
-import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,49 +25,9 @@ import org.jspecify.annotations.Nullable;
  *
  * @param <R> the result of applying an entry; see {@link StateMachine#apply}
  */
-public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
-    /** JRaft's error message for a configuration change that was rejected before it started. */
-    static final String NOT_LEADER = "Not leader";
-
-    /** The expected term with which JRaft appends an entry in every term. */
-    private static final long ANY_TERM = -1;
-
-    private static final byte[] NO_CONTEXT = new byte[0];
-
-    /** The timeout of a ReadIndex request. */
-    private static final long READ_TIMEOUT_MILLIS = 2_000;
-
-    private static final long CATCH_UP_TIMEOUT_MILLIS = 10 * 60_000;
-
-    private final RegionId region;
-    private final RaftPeer self;
-    private final RaftOptions options;
-    private final StateMachine<R> machine;
-    private final LongSupplier savedTerm; // the highest term that this replica has seen
-    private final LongSupplier lastIndex; // of the durable log
-    private final Supplier<Set<Long>> storesLowOnDiskSpace;
-    private final Consumer<Throwable> onFatal;
-    private final Runnable onClose;
-    private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
-    private final LeaderTransfers transfers;
-    private final PeerAdditions additions = new PeerAdditions();
-    private final JRaftStatusMapper statusMapper = new JRaftStatusMapper(this);
-
-    private volatile long applyingIndex;
-    private volatile GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
-    private volatile RaftConfiguration members = RaftConfiguration.UNKNOWN;
-    private volatile boolean onlyVoter; // no election can succeed without this replica's vote
-    private volatile long leaderKnownNanos = System.nanoTime();
-    private volatile long leaderSinceNanos; // when this replica last became the leader
-    private volatile @Nullable Node node; // null before the start and after close
-    // completes when the group is closed
-    private final CompletableFuture<Void> terminated = new CompletableFuture<>();
-    // guarded by this; must finish before the node starts
-    private @Nullable SnapshotInstallRecovery recovery;
-    private boolean closed; // guarded by this
-
+public interface RaftGroup<R> extends AutoCloseable {
     /** The protocol that makes a read linearizable. */
-    public enum Consistency {
+    enum Consistency {
         /** The leader confirms its leadership with a quorum for each read. */
         READ_INDEX,
         /**
@@ -105,85 +37,28 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         LEASE
     }
 
-    RaftGroup(
-            RegionId region,
-            RaftPeer self,
-            RaftOptions options,
-            StateMachine<R> machine,
-            LongSupplier savedTerm,
-            LongSupplier lastIndex,
-            Supplier<Set<Long>> storesLowOnDiskSpace,
-            Consumer<Throwable> onFatal,
-            Runnable onClose) {
-        this.region = region;
-        this.self = self;
-        this.transfers = new LeaderTransfers(self);
-        this.options = options;
-        this.machine = machine;
-        this.savedTerm = savedTerm;
-        this.lastIndex = lastIndex;
-        this.storesLowOnDiskSpace = storesLowOnDiskSpace;
-        this.onFatal = onFatal;
-        this.onClose = onClose;
-    }
-
-    @Override
-    public RegionId region() {
-        return region;
-    }
+    RegionId region();
 
     /** Returns the identity of this replica. */
-    public RaftPeer self() {
-        return self;
-    }
+    RaftPeer self();
 
     /** Returns this replica's current role, leader and term. */
-    public GroupState state() {
-        return state;
-    }
+    GroupState state();
 
     /**
      * Returns whether Raft considers this replica the leader. Unlike {@link #state}, the result
      * does not lag while the state machine is busy. Never blocks.
      */
-    public boolean isElected() {
-        Node running = node;
-        return running != null && running.isLeader(false);
-    }
+    boolean isElected();
 
     /** Returns the first index of the entries that are being applied, or 0 if there are none. */
-    public long applyingIndex() {
-        return applyingIndex;
-    }
-
-    /**
-     * Returns the number of durable log entries that wait for the state machine. It takes no lock,
-     * because JRaft holds its lock while a stalled disk saves a vote.
-     */
-    long applyLag() {
-        long first = applyingIndex;
-        return first == 0 ? 0 : Math.max(0, lastIndex.getAsLong() - first + 1);
-    }
-
-    /**
-     * Returns the number of entries up to the leader's commit index that are not durable on this
-     * replica. Never blocks.
-     */
-    long replicationLag(long leaderCommitIndex) {
-        return Math.max(0, leaderCommitIndex - lastIndex.getAsLong());
-    }
-
-    void setApplyingIndex(long index) {
-        applyingIndex = index;
-    }
+    long applyingIndex();
 
     /**
      * Returns the last committed configuration, or {@link RaftConfiguration#UNKNOWN} if there is
      * none yet.
      */
-    public RaftConfiguration members() {
-        return members;
-    }
+    RaftConfiguration members();
 
     /**
      * Returns the voters of the latest configuration in the leader's log. During a configuration
@@ -192,9 +67,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * @throws NotLeaderException if this replica is not the leader
      * @throws ClosedException if this replica is not running
      */
-    public List<RaftPeer> voters() {
-        return asLeader(Node::listPeers);
-    }
+    List<RaftPeer> voters();
 
     /**
      * Returns the {@link #voters} that have responded within 90% of the election timeout. A short
@@ -203,16 +76,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * @return a future that completes once this replica has been the leader for an election
      *     timeout; until then, dead peers would count as alive
      */
-    public CompletableFuture<List<RaftPeer>> aliveVoters() {
-        long remainingNanos =
-                leaderSinceNanos + options.timing().electionTimeout().toNanos() - System.nanoTime();
-        return CompletableFuture.supplyAsync(
-                () -> asLeader(Node::listAlivePeers),
-                CompletableFuture.delayedExecutor(
-                        remainingNanos,
-                        TimeUnit.NANOSECONDS,
-                        JRaftExecutors.of(options.role())::execute));
-    }
+    CompletableFuture<List<RaftPeer>> aliveVoters();
 
     /**
      * Returns the {@link #voters} that have not responded within 90% of the election timeout. The
@@ -221,25 +85,13 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * @throws NotLeaderException if this replica is not the leader
      * @throws ClosedException if this replica is not running
      */
-    public List<RaftPeer> unresponsiveVoters() {
-        List<RaftPeer> voters = voters();
-        List<RaftPeer> alive = asLeader(Node::listAlivePeers);
-        return voters.stream().filter(voter -> !alive.contains(voter)).toList();
-    }
+    List<RaftPeer> unresponsiveVoters();
 
     /**
      * Returns whether too few followers have disk space to commit more data together with this
      * leader. Cheap enough for every write.
      */
-    public boolean lacksQuorumWithDiskSpace() {
-        Set<Long> low = storesLowOnDiskSpace.get();
-        if (low.isEmpty()) {
-            return false;
-        }
-        List<RaftPeer> voters = voters();
-        return voters.stream().anyMatch(voter -> low.contains(voter.storeId()))
-                && followersWithDiskSpace().size() < voters.size() / 2;
-    }
+    boolean lacksQuorumWithDiskSpace();
 
     /**
      * Returns the live followers whose stores do not report low disk space.
@@ -247,32 +99,12 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * @throws NotLeaderException if this replica is not the leader
      * @throws ClosedException if this replica is not running
      */
-    public List<RaftPeer> followersWithDiskSpace() {
-        Set<Long> low = storesLowOnDiskSpace.get();
-        return asLeader(Node::listAlivePeers).stream()
-                .filter(peer -> !peer.equals(self) && !low.contains(peer.storeId()))
-                .toList();
-    }
-
-    private List<RaftPeer> asLeader(Function<Node, List<PeerId>> query) {
-        Node running = node;
-        if (running == null || state.role() == GroupState.Role.FAILED) {
-            throw statusMapper.closed();
-        }
-        try {
-            return query.apply(running).stream().map(PeerIdCodec::peer).toList();
-        } catch (IllegalStateException e) {
-            throw new NotLeaderException(state.leader());
-        }
-    }
+    List<RaftPeer> followersWithDiskSpace();
 
     /**
      * Registers a listener and immediately calls it with the current state, on the caller's thread.
      */
-    public void addListener(GroupListener listener) {
-        listeners.add(listener);
-        listener.stateChanged(state);
-    }
+    void addListener(GroupListener listener);
 
     /**
      * Proposes an entry.
@@ -285,42 +117,14 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      *     {@link ClosedException} if the proposal had no effect, and with {@link
      *     RaftOutcomeUnknownException} if it may have been committed.
      */
-    public CompletableFuture<R> propose(byte[] bytes, @Nullable Object decoded) {
-        return proposeInTerm(ANY_TERM, bytes, decoded);
-    }
+    CompletableFuture<R> propose(byte[] bytes, @Nullable Object decoded);
 
     /**
      * Like {@link #propose(byte[], Object)}, but appends the entry only in the given term. In any
      * other term the future fails with {@link NotLeaderException}, even if this replica leads
      * again.
      */
-    public CompletableFuture<R> proposeInTerm(long term, byte[] bytes, @Nullable Object decoded) {
-        Node running = node;
-        if (running == null || state.role() == GroupState.Role.FAILED) {
-            return CompletableFuture.failedFuture(statusMapper.closed());
-        }
-        if (state.role() != GroupState.Role.LEADER) {
-            return CompletableFuture.failedFuture(new NotLeaderException(state.leader()));
-        }
-        Proposal<R> proposal = new Proposal<>(this, bytes, decoded);
-        try {
-            running.apply(new Task(ByteBuffer.wrap(bytes), proposal, term));
-        } catch (IllegalStateException | NullPointerException e) {
-            // During shutdown JRaft throws in addition to failing the closure. After shutdown its
-            // queue is null.
-            proposal.outcome().completeExceptionally(statusMapper.closed());
-        }
-        if (node != running) { // The group is closing, so JRaft may never process this task.
-            terminated.thenRun(
-                    () -> proposal.run(new Status(RaftError.ESHUTDOWN, "the replica was closed")));
-        }
-        return proposal.outcome();
-    }
-
-    /** Proposes an entry without a decoded form; see {@link #propose(byte[], Object)}. */
-    public CompletableFuture<R> propose(byte[] bytes) {
-        return propose(bytes, null);
-    }
+    CompletableFuture<R> proposeInTerm(long term, byte[] bytes, @Nullable Object decoded);
 
     /**
      * Returns whether a local read is linearizable without a ReadIndex request.
@@ -330,24 +134,13 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * must step down before another leader can be elected. The term is also compared, because the
      * replica may be re-elected before its state machine has processed the step-down.
      */
-    public boolean canReadLocally() {
-        Node running = node;
-        GroupState currentState = state;
-        return onlyVoter
-                && running != null
-                && currentState.role() == GroupState.Role.LEADER
-                && running.isLeader(false) // becomes false before this node votes for another
-                && savedTerm.getAsLong() == currentState.term();
-    }
+    boolean canReadLocally();
 
     /**
      * Returns the term of the last known leader, or the stored term if none is known since the
      * start.
      */
-    public long term() {
-        long known = state.term();
-        return known != 0 ? known : savedTerm.getAsLong();
-    }
+    long term();
 
     /**
      * Waits until this replica has applied every entry that was committed before the call. A
@@ -356,114 +149,27 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      *
      * @return the read index
      */
-    public CompletableFuture<Long> readIndex(Consistency consistency) {
-        return readIndex(consistency, READ_TIMEOUT_MILLIS);
-    }
+    CompletableFuture<Long> readIndex(Consistency consistency);
 
     /**
      * Like {@link #readIndex(Consistency)}, but waits long enough for a replica that is far behind.
      */
-    public CompletableFuture<Long> catchUp() {
-        return readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_MILLIS);
-    }
-
-    private CompletableFuture<Long> readIndex(Consistency consistency, long timeoutMillis) {
-        Node running = node;
-        if (running == null || state.role() == GroupState.Role.FAILED) {
-            return CompletableFuture.failedFuture(statusMapper.closed());
-        }
-        if (state.leader() == null) {
-            return CompletableFuture.failedFuture(new NotLeaderException(null));
-        }
-        CompletableFuture<Long> read = new CompletableFuture<>();
-        ReadIndexClosure closure =
-                new ReadIndexClosure(timeoutMillis) {
-                    @Override
-                    public void run(Status status, long index, byte[] context) {
-                        if (status.isOk()) {
-                            read.complete(index);
-                        } else {
-                            read.completeExceptionally(statusMapper.of(status));
-                        }
-                    }
-                };
-        ReadOnlyOption readOption =
-                switch (consistency) {
-                    case READ_INDEX -> ReadOnlyOption.ReadOnlySafe;
-                    case LEASE ->
-                            transfers.wasRequestedIn(state.term()) || !holdsLease(running)
-                                    ? ReadOnlyOption.ReadOnlySafe
-                                    : ReadOnlyOption.ReadOnlyLeaseBased;
-                };
-        try {
-            running.readIndex(readOption, NO_CONTEXT, closure);
-        } catch (IllegalStateException e) {
-            read.completeExceptionally(statusMapper.closed());
-        }
-        return read;
-    }
-
-    /**
-     * Returns whether a majority has responded within 90% of the election timeout, in which case no
-     * other leader can have been elected.
-     *
-     * <p>JRaft's own lease check is not sufficient: a leader without followers holds an unlimited
-     * lease, and keeps it after a configuration change until JRaft's next periodic check.
-     */
-    private static boolean holdsLease(Node node) {
-        try {
-            return node.listAlivePeers().size() > node.listPeers().size() / 2;
-        } catch (IllegalStateException e) { // not the leader
-            return false;
-        }
-    }
+    CompletableFuture<Long> catchUp();
 
     /**
      * Flushes the applied data, saves snapshot metadata and compacts the log. No data is copied, so
      * the cost does not depend on the size of the region.
      */
-    @Override
-    public CompletableFuture<Void> snapshot() {
-        return withNode(statusMapper::of, (running, done) -> running.snapshot(done));
-    }
+    CompletableFuture<Void> snapshot();
 
     /** Adds a voter after it has caught up with the leader. Leader only. */
-    public CompletableFuture<Void> addPeer(RaftPeer peer) {
-        return additions.begin(
-                peer,
-                () ->
-                        changeConfiguration(next -> {
-                            next.addPeer(PeerIdCodec.of(peer));
-                            return next;
-                        }));
-    }
+    CompletableFuture<Void> addPeer(RaftPeer peer);
 
     /**
      * Starts the first election of a split's child without a timeout. Does nothing in a later term.
      * Blocks on the disk.
      */
-    public void startFirstElection() {
-        if (node instanceof NodeImpl running) {
-            String id = PeerIdCodec.of(self).toString();
-            running.handleTimeoutNowRequest(
-                    TimeoutNowRequest.newBuilder()
-                            .setGroupId(running.getGroupId())
-                            .setServerId(id)
-                            .setPeerId(id)
-                            .setTerm(RaftLogEditor.SEED_TERM)
-                            .build(),
-                    new RpcRequestClosure(null) {
-                        @Override
-                        public void sendResponse(Message response) {
-                            // The request is local.
-                        }
-                    });
-        }
-    }
-
-    PeerAdditions additions() {
-        return additions;
-    }
+    void startFirstElection();
 
     /**
      * Removes a voter. A leader that removes itself steps down. Leader only.
@@ -471,12 +177,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * <p>The new configuration takes effect before it is committed. If the remaining voters cannot
      * form a quorum, the group cannot elect a leader.
      */
-    public CompletableFuture<Void> removePeer(RaftPeer peer) {
-        return changeConfiguration(next -> {
-            next.removePeer(PeerIdCodec.of(peer));
-            return next;
-        });
-    }
+    CompletableFuture<Void> removePeer(RaftPeer peer);
 
     /**
      * Transfers leadership to the given peer. During the transfer, proposals are rejected with
@@ -487,35 +188,13 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      *     which case this replica remains the leader. It fails with {@link GroupBusyException} if
      *     the transfer did not start, for example during a configuration change.
      */
-    public CompletableFuture<Void> transferLeadership(RaftPeer to) {
-        return transfer(to);
-    }
+    CompletableFuture<Void> transferLeadership(RaftPeer to);
 
     /**
      * Transfers leadership to a live follower. Otherwise behaves like {@link
      * #transferLeadership(RaftPeer)}.
      */
-    public CompletableFuture<Void> transferLeadership() {
-        return transfer(null);
-    }
-
-    private CompletableFuture<Void> transfer(@Nullable RaftPeer to) {
-        Node running = node;
-        if (running == null) {
-            return CompletableFuture.failedFuture(statusMapper.closed());
-        }
-        if (self.equals(to) && state.role() == GroupState.Role.LEADER) {
-            return CompletableFuture.completedFuture(null);
-        }
-        PeerId target = to == null ? transfers.chooseTarget(running) : PeerIdCodec.of(to);
-        return transfers.begin(
-                to,
-                state.term(),
-                () -> {
-                    Status status = running.transferLeadershipTo(target);
-                    return status.isOk() ? null : statusMapper.of(status);
-                });
-    }
+    CompletableFuture<Void> transferLeadership();
 
     /**
      * Stops this replica and waits for the shutdown to finish. The replica transfers leadership if
@@ -523,156 +202,13 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * the group. This method is idempotent.
      */
     @Override
-    public void close() {
-        SnapshotInstallRecovery pendingRecovery;
-        synchronized (this) {
-            if (closed) {
-                return;
-            }
-            closed = true;
-            pendingRecovery = recovery;
-        }
-        if (pendingRecovery != null) {
-            pendingRecovery.close();
-        }
-        boolean interrupted = false;
-        Node running = node;
-        node = null;
-        if (running != null) {
-            running.shutdown();
-        }
-        while (running != null) {
-            try {
-                running.join();
-                break;
-            } catch (InterruptedException e) {
-                // Keep waiting: the storage engine must not be closed while the node is running.
-                interrupted = true;
-            }
-        }
-        updateState(new GroupState(GroupState.Role.FAILED, null, state.term()));
-        terminated.complete(null);
-        onClose.run();
-        if (interrupted) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
-    /** Attaches the JRaft node. The group rejects all operations until this call. */
-    void attachNode(Node running) {
-        node = running;
-    }
-
-    /** Reverts {@link #attachNode} after JRaft failed to initialize the node. */
-    void detachNode() {
-        node = null;
-    }
-
-    /** Starts the recovery, which starts the replica when it succeeds. */
-    synchronized void startAfter(SnapshotInstallRecovery installRecovery) {
-        recovery = installRecovery;
-        installRecovery.start();
-    }
-
-    @Override
-    public StateMachine<R> machine() {
-        return machine;
-    }
-
-    /**
-     * Returns whether this replica was the only voter at its last election or configuration change.
-     */
-    boolean isOnlyVoter() {
-        return onlyVoter;
-    }
-
-    void updateState(GroupState next) {
-        if (state.role() == GroupState.Role.FAILED) {
-            return;
-        }
-        if (state.leader() != null) {
-            leaderKnownNanos = System.nanoTime();
-        }
-        state = next;
-        transfers.onStateChanged(next);
-        listeners.forEach(listener -> listener.stateChanged(next));
-    }
+    void close();
 
     /** Returns whether this replica has known no leader for longer than an election takes. */
-    public boolean hasLostQuorum() {
-        return state.leader() == null
-                && System.nanoTime() - leaderKnownNanos
-                        > 3 * options.timing().electionTimeout().toNanos();
-    }
+    boolean hasLostQuorum();
 
-    /** Called when this replica has become the leader and its configuration is committed. */
-    void onLeaderStart(long term) {
-        Node running = node;
-        try {
-            onlyVoter =
-                    running != null && running.listPeers().equals(List.of(PeerIdCodec.of(self)));
-        } catch (IllegalStateException e) { // no longer the leader
-            onlyVoter = false;
-        }
-        leaderSinceNanos = System.nanoTime();
-        updateState(new GroupState(GroupState.Role.LEADER, self, term));
-    }
-
-    /**
-     * Called when a configuration is committed. Under joint consensus, {@code next} is the new
-     * configuration and is reported as soon as the joint entry commits. From then on, every
-     * decision requires a quorum of the new voters.
-     */
-    void membersChanged(RaftConfiguration next) {
-        members = next;
-        onlyVoter = next.voters().equals(List.of(self));
-        listeners.forEach(listener -> listener.membersChanged(next));
-    }
-
-    void fail(Throwable cause) {
-        updateState(new GroupState(GroupState.Role.FAILED, null, state.term()));
-        onFatal.accept(cause);
-    }
-
-    private CompletableFuture<Void> changeConfiguration(UnaryOperator<Configuration> to) {
-        return withNode(
-                statusMapper::ofConfigurationChange,
-                (running, done) -> {
-                    if (!running.isLeader()) {
-                        done.run(new Status(RaftError.EPERM, NOT_LEADER));
-                        return;
-                    }
-                    running.changePeers(
-                            to.apply(
-                                    new Configuration(running.listPeers(), running.listLearners())),
-                            done);
-                });
-    }
-
-    private interface NodeOperation {
-        void start(Node running, Closure done);
-    }
-
-    private CompletableFuture<Void> withNode(
-            Function<Status, RaftFailure> failure, NodeOperation operation) {
-        Node running = node;
-        if (running == null || state.role() == GroupState.Role.FAILED) {
-            return CompletableFuture.failedFuture(statusMapper.closed());
-        }
-        CompletableFuture<Void> result = new CompletableFuture<>();
-        Closure done =
-                status -> {
-                    if (status.isOk()) {
-                        result.complete(null);
-                    } else {
-                        result.completeExceptionally(failure.apply(status));
-                    }
-                };
-        try {
-            operation.start(running, done);
-        } catch (IllegalArgumentException | IllegalStateException e) {
-            result.completeExceptionally(new GroupBusyException(String.valueOf(e.getMessage())));
-        }
-        return result;
+    /** Proposes an entry without a decoded form; see {@link #propose(byte[], Object)}. */
+    default CompletableFuture<R> propose(byte[] bytes) {
+        return propose(bytes, null);
     }
 }

@@ -15,7 +15,7 @@ import java.util.stream.Stream;
  * on the regions. Thread-safe.
  */
 final class RaftMetrics {
-    private final Supplier<Stream<RaftGroup<?>>> groups;
+    private final Supplier<Stream<JRaftGroup<?>>> groups;
     private final Counter leaderChanges;
     private final Counter electionsWon;
 
@@ -26,8 +26,8 @@ final class RaftMetrics {
      */
     RaftMetrics(
             MetricGroup metrics,
-            Supplier<Stream<RaftGroup<?>>> groups,
-            ToLongFunction<RaftGroup<?>> leaderCommitIndex) {
+            Supplier<Stream<JRaftGroup<?>>> groups,
+            ToLongFunction<JRaftGroup<?>> leaderCommitIndex) {
         this.groups = groups;
         leaderChanges =
                 metrics.counter(
@@ -53,7 +53,7 @@ final class RaftMetrics {
         metrics.gauge(
                 "flaredb.raft.apply.lag.entries",
                 "Log entries that the slowest replica has appended but not applied",
-                () -> max(RaftGroup::applyLag));
+                () -> max(JRaftGroup::applyLag));
         metrics.gauge(
                 "flaredb.raft.replication.lag.entries",
                 "Committed entries that the slowest replica has not appended",
@@ -61,7 +61,7 @@ final class RaftMetrics {
     }
 
     /** Counts the leader changes of a group that has not started yet. */
-    void observe(RaftGroup<?> group) {
+    void observe(JRaftGroup<?> group) {
         AtomicLong countedTerm = new AtomicLong();
         group.addListener(state -> {
             if (state.leader() != null && countedTerm.getAndSet(state.term()) != state.term()) {
@@ -74,14 +74,14 @@ final class RaftMetrics {
     }
 
     private double count(Predicate<GroupState> condition) {
-        return (double) groups.get().map(RaftGroup::state).filter(condition).count();
+        return (double) groups.get().map(JRaftGroup::state).filter(condition).count();
     }
 
-    private double max(ToLongFunction<RaftGroup<?>> value) {
+    private double max(ToLongFunction<JRaftGroup<?>> value) {
         return (double) groups.get().mapToLong(value).max().orElse(0);
     }
 
-    private static long unresponsiveFollowers(RaftGroup<?> group) {
+    private static long unresponsiveFollowers(JRaftGroup<?> group) {
         try {
             return group.isElected() ? group.unresponsiveVoters().size() : 0;
         } catch (RaftFailure noLongerLeader) {

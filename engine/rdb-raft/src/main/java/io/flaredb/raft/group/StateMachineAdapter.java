@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Adapts JRaft's state machine callbacks to a {@link io.flaredb.raft.StateMachine} and its {@link
- * RaftGroup}. Runs on the group's apply thread.
+ * JRaftGroup}. Runs on the group's apply thread.
  */
 final class StateMachineAdapter<R> implements StateMachine {
     private static final Logger LOG = LoggerFactory.getLogger(StateMachineAdapter.class);
@@ -40,7 +40,7 @@ final class StateMachineAdapter<R> implements StateMachine {
 
     private static final long MAX_BATCH_BYTES = 8L << 20;
 
-    private final RaftGroup<R> group;
+    private final JRaftGroup<R> group;
     private final RegionId region;
     private final StorageEngine engine;
     private final io.flaredb.raft.StateMachine<R> machine;
@@ -52,7 +52,7 @@ final class StateMachineAdapter<R> implements StateMachine {
     private long batchBytes;
 
     StateMachineAdapter(
-            RaftGroup<R> group,
+            JRaftGroup<R> group,
             StorageEngine engine,
             io.flaredb.raft.StateMachine<R> machine,
             SnapshotManager snapshots) {

@@ -3,7 +3,7 @@
  * and leadership transfer. This package connects a JRaft node to its log, snapshots, transport and
  * state machine.
  *
- * <p>{@link io.flaredb.raft.group.RaftHost} and {@link io.flaredb.raft.group.RaftGroup} are
+ * <p>{@link io.flaredb.raft.group.JRaftHost} and {@link io.flaredb.raft.group.RaftGroup} are
  * thread-safe. State machine callbacks run on the group's apply thread.
  */
 @NullMarked

@@ -46,21 +46,21 @@ class HostIsolationTest {
             try (StorageEngine engine1 = StorageEngine.open(dir.resolve("pd1"), TestStore.SMALL);
                     StorageEngine engine2 =
                             StorageEngine.open(dir.resolve("pd2"), TestStore.SMALL);
-                    RaftHost host1 = openPdHost(cluster, 1, engine1);
-                    RaftHost host2 = openPdHost(cluster, 2, engine2)) {
+                    JRaftHost host1 = openPdHost(cluster, 1, engine1);
+                    JRaftHost host2 = openPdHost(cluster, 2, engine2)) {
                 CompletableFuture<Void> recovered = new CompletableFuture<>();
                 List<Lock> applyLocks = new ArrayList<>();
                 cluster.stores
                         .values()
                         .forEach(store ->
                                 applyLocks.add(store.machine(TestCluster.REGION).applyLock));
-                RaftGroup<Long> regionLeader = cluster.leader();
+                JRaftGroup<Long> regionLeader = cluster.leader();
                 applyLocks.forEach(Lock::lock);
                 try {
                     CompletableFuture<Long> stalled =
                             regionLeader.propose(PutStateMachine.put("stalled", "1"));
                     blockSharedThreads(recovered::join);
-                    List<RaftGroup<Long>> pd =
+                    List<JRaftGroup<Long>> pd =
                             List.of(
                                     host1.start(
                                             PD_GROUP,
@@ -86,9 +86,9 @@ class HostIsolationTest {
         }
     }
 
-    private static RaftHost openPdHost(TestCluster cluster, long id, StorageEngine engine) {
-        RaftHost host =
-                RaftHost.open(
+    private static JRaftHost openPdHost(TestCluster cluster, long id, StorageEngine engine) {
+        JRaftHost host =
+                JRaftHost.open(
                         engine,
                         cluster.options(id).withRole(HostRole.PLACEMENT_DRIVER),
                         other -> cluster.store(other).server.address(),
@@ -118,7 +118,7 @@ class HostIsolationTest {
         scheduler.shutdown();
     }
 
-    private static boolean serves(RaftGroup<Long> group) {
+    private static boolean serves(JRaftGroup<Long> group) {
         return group.propose(PutStateMachine.put("key", "value"))
                 .thenCompose(_ -> group.readIndex(RaftGroup.Consistency.READ_INDEX))
                 .thenComposeAsync(_ -> group.snapshot())

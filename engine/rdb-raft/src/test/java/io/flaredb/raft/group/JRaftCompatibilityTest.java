@@ -187,7 +187,7 @@ class JRaftCompatibilityTest {
         }
     }
 
-    private static RaftGroup<Long> startWithoutQuorum(TestCluster cluster) {
+    private static JRaftGroup<Long> startWithoutQuorum(TestCluster cluster) {
         return cluster.open(1).start(TestCluster.REGION, 1, TestCluster.members(1, 2));
     }
 

@@ -27,7 +27,7 @@ final class KilledReplica {
         try (TestStore store =
                 new TestStore(
                         Path.of(args[0]), options, new ConcurrentHashMap<Long, HostAndPort>())) {
-            RaftGroup<Long> group = store.start(TestCluster.REGION, 1, TestCluster.members(1));
+            JRaftGroup<Long> group = store.start(TestCluster.REGION, 1, TestCluster.members(1));
             Awaitility.await()
                     .atMost(TestCluster.DEADLINE)
                     .until(() -> group.state().role() == GroupState.Role.LEADER);

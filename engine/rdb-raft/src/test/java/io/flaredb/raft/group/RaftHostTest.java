@@ -19,15 +19,15 @@ class RaftHostTest {
     void catchUpMarginRequiresLatestConfigurationEntry() {
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL)) {
             RaftLog log = engine.replicas().log(new RegionId(1));
-            assertThat(RaftHost.catchUpMargin(log)).isZero();
+            assertThat(JRaftHost.catchUpMargin(log)).isZero();
             append(log, false, 9);
-            assertThat(RaftHost.catchUpMargin(log)).isEqualTo(9);
+            assertThat(JRaftHost.catchUpMargin(log)).isEqualTo(9);
             append(log, true, 1);
-            assertThat(RaftHost.catchUpMargin(log)).isZero();
+            assertThat(JRaftHost.catchUpMargin(log)).isZero();
             append(log, false, 5);
-            assertThat(RaftHost.catchUpMargin(log)).isEqualTo(5);
+            assertThat(JRaftHost.catchUpMargin(log)).isEqualTo(5);
             append(log, false, 600);
-            assertThat(RaftHost.catchUpMargin(log)).isEqualTo(500);
+            assertThat(JRaftHost.catchUpMargin(log)).isEqualTo(500);
         }
     }
 

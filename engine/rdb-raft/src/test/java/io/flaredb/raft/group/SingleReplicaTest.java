@@ -49,7 +49,7 @@ class SingleReplicaTest {
 
     @Test
     void electsItselfAndAppliesProposals() {
-        RaftGroup<Long> group = cluster.leader();
+        JRaftGroup<Long> group = cluster.leader();
         long first = group.propose(PutStateMachine.put("a", "1")).join();
         long second = group.propose(PutStateMachine.put("a", "2")).join();
         assertThat(second).isEqualTo(first + 1);
@@ -61,7 +61,7 @@ class SingleReplicaTest {
     void rejectsAProposalForAnotherTermWithoutEffect() {
         long earlier = cluster.leader().state().term();
         restart();
-        RaftGroup<Long> group = cluster.leader();
+        JRaftGroup<Long> group = cluster.leader();
         byte[] entry = PutStateMachine.put("a", "1");
 
         assertThatThrownBy(() -> group.proposeInTerm(earlier, entry, null).join())
@@ -83,7 +83,7 @@ class SingleReplicaTest {
 
     @Test
     void allowsLocalReadsWhileLeader() {
-        RaftGroup<Long> group = cluster.leader();
+        JRaftGroup<Long> group = cluster.leader();
         assertThat(group.canReadLocally()).isTrue();
         restart();
         assertThat(group.canReadLocally()).isFalse();
@@ -154,7 +154,7 @@ class SingleReplicaTest {
 
     @Test
     void stateMachineExceptionIsFatal() {
-        RaftGroup<Long> group = cluster.leader();
+        JRaftGroup<Long> group = cluster.leader();
         assertThatThrownBy(
                         () -> group.propose(PutStateMachine.put("fail", "injected failure")).join())
                 .isInstanceOf(CompletionException.class)
@@ -183,7 +183,7 @@ class SingleReplicaTest {
     @Test
     void completesEveryProposalDuringConcurrentClose() throws InterruptedException {
         for (int i = 0; i < 30; i++) {
-            RaftGroup<Long> group = cluster.leader();
+            JRaftGroup<Long> group = cluster.leader();
             Queue<CompletableFuture<Long>> outcomes = new ConcurrentLinkedQueue<>();
             Runnable proposing =
                     () -> {
@@ -206,7 +206,7 @@ class SingleReplicaTest {
 
     @Test
     void rejectsOperationsAfterClose() {
-        RaftGroup<Long> group = cluster.leader();
+        JRaftGroup<Long> group = cluster.leader();
         group.close();
         assertThatThrownBy(() -> group.propose(PutStateMachine.put("a", "1")).join())
                 .hasCauseInstanceOf(ClosedException.class);

@@ -87,7 +87,7 @@ class ThreeReplicasTest {
         for (long id = 1; id <= 3; id++) {
             cluster.awaitValue(id, "a", "1");
         }
-        RaftGroup<Long> follower = cluster.group(followerId());
+        JRaftGroup<Long> follower = cluster.group(followerId());
         await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
         assertThatThrownBy(() -> follower.propose(PutStateMachine.put("b", "1")).join())
                 .hasCauseInstanceOf(NotLeaderException.class)
@@ -103,7 +103,7 @@ class ThreeReplicasTest {
             reports.incrementAndGet();
             return 1_000;
         });
-        RaftGroup<Long> leader = cluster.leader();
+        JRaftGroup<Long> leader = cluster.leader();
         cluster.stores.values().forEach(store -> store.host.adaptTo(busy));
         await().until(() -> reports.get() > 50); // several rounds of heartbeats
         CompletableFuture<Boolean> resumed = new CompletableFuture<>();
@@ -129,11 +129,11 @@ class ThreeReplicasTest {
     @Test
     void onlyProposerSeesDecodedEntry() {
         startThree();
-        RaftGroup<Long> leader = cluster.leader();
+        JRaftGroup<Long> leader = cluster.leader();
         leader.propose(PutStateMachine.put("a", "1"), "a put").join();
         assertThat(((PutStateMachine) leader.machine()).lastDecoded).isEqualTo("a put");
 
-        RaftGroup<Long> follower = cluster.group(followerId());
+        JRaftGroup<Long> follower = cluster.group(followerId());
         cluster.awaitValue(follower.self().storeId(), "a", "1");
         assertThat(((PutStateMachine) follower.machine()).lastDecoded).isNull();
     }
@@ -150,7 +150,7 @@ class ThreeReplicasTest {
     @Test
     void followerReadSeesAcknowledgedWrites() {
         startThree();
-        RaftGroup<Long> follower = cluster.group(followerId());
+        JRaftGroup<Long> follower = cluster.group(followerId());
         await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
         for (int i = 0; i < 20; i++) {
             cluster.put("a", "" + i);
@@ -168,7 +168,7 @@ class ThreeReplicasTest {
     void persistsTermAndVoteOnQuorum() {
         startThree();
         cluster.put("a", "1");
-        RaftGroup<Long> leader = cluster.leader();
+        JRaftGroup<Long> leader = cluster.leader();
         int votes = 0;
         for (TestStore store : cluster.stores.values()) {
             HardState saved = store.engine.replicas().log(TestCluster.REGION).hardState();
@@ -209,7 +209,7 @@ class ThreeReplicasTest {
     void rejectsReadsAndWritesWithoutQuorum() {
         startThree();
         cluster.put("a", "1");
-        RaftGroup<Long> leader = cluster.leader();
+        JRaftGroup<Long> leader = cluster.leader();
         for (long id = 1; id <= 3; id++) {
             if (id != leader.self().storeId()) {
                 cluster.stop(id);
@@ -232,13 +232,13 @@ class ThreeReplicasTest {
         startThree();
         cluster.put("a", "1");
         for (int i = 0; i < 3; i++) {
-            RaftGroup<Long> from = cluster.leader();
+            JRaftGroup<Long> from = cluster.leader();
             RaftPeer to = TestCluster.peer(from.self().storeId() % 3 + 1);
             from.transferLeadership(to).join();
             await().atMost(TestCluster.DEADLINE).until(() -> cluster.leader().self().equals(to));
             cluster.put("a", "" + i);
         }
-        RaftGroup<Long> follower = cluster.group(followerId());
+        JRaftGroup<Long> follower = cluster.group(followerId());
         assertThatThrownBy(() -> follower.transferLeadership(TestCluster.peer(3)).join())
                 .hasCauseInstanceOf(NotLeaderException.class);
     }
@@ -247,7 +247,7 @@ class ThreeReplicasTest {
     void leaderTransfersLeadershipOnClose() {
         startThree();
         cluster.put("a", "1");
-        RaftGroup<Long> old = cluster.leader();
+        JRaftGroup<Long> old = cluster.leader();
         long term = old.state().term();
         cluster.stop(old.self().storeId());
         cluster.put("a", "2");
@@ -287,7 +287,7 @@ class ThreeReplicasTest {
     }
 
     private interface ConfigurationChange {
-        CompletableFuture<Void> submitTo(RaftGroup<Long> leader);
+        CompletableFuture<Void> submitTo(JRaftGroup<Long> leader);
     }
 
     /**
@@ -389,12 +389,12 @@ class ThreeReplicasTest {
         startThree();
         cluster.putMany("k", 300, "v");
         cluster.compactLogs();
-        RaftGroup<Long> leader = cluster.leader();
+        JRaftGroup<Long> leader = cluster.leader();
         long leaderId = leader.self().storeId();
         // The leader reaches the new peer, but the new peer cannot fetch its snapshot.
         HostAndPort address = cluster.addresses.remove(leaderId);
         cluster.setElectionTimeout(Duration.ofSeconds(2));
-        RaftGroup<Long> joining =
+        JRaftGroup<Long> joining =
                 cluster.open(4).start(TestCluster.REGION, 4, RaftConfiguration.UNKNOWN);
         CompletableFuture<Void> added = leader.addPeer(joining.self());
         ServerCondition condition = new ServerCondition(new ClusterClock());

@@ -49,7 +49,7 @@ class VoteRequestTest {
      * Sends one follower a vote request for the other follower, as if the pre-vote had succeeded.
      */
     private boolean isGranted(FrameType type) throws Exception {
-        RaftGroup<Long> leader = cluster.leader();
+        JRaftGroup<Long> leader = cluster.leader();
         long leaderId = leader.self().storeId();
         RaftPeer voter = TestCluster.peer(leaderId % 3 + 1);
         RaftPeer candidate = TestCluster.peer(voter.storeId() % 3 + 1);

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
 import java.nio.file.Path;
@@ -63,7 +63,7 @@ class TaskRejectionTest {
                 TestStore store = cluster.open(1)) {
             JRaftExecutors.registerGroup(
                     PeerIdCodec.groupId(cluster.clusterId, TestCluster.REGION), pool);
-            RaftGroup<Long> group = store.start(TestCluster.REGION, 1, TestCluster.members(1));
+            JRaftGroup<Long> group = store.start(TestCluster.REGION, 1, TestCluster.members(1));
             await().atMost(TestCluster.DEADLINE)
                     .until(() -> group.state().role() == GroupState.Role.LEADER);
             assertThat(store.fatal).isEmpty();

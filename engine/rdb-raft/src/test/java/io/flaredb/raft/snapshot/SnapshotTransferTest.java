@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
-import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
@@ -124,7 +124,7 @@ class SnapshotTransferTest {
         assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isTrue();
         PutStateMachine machine = new PutStateMachine(TestCluster.REGION, store.engine);
         machine.lastKnownPeers = TestCluster.members(1, 2, 3).voters();
-        RaftGroup<Long> group =
+        JRaftGroup<Long> group =
                 store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, machine);
         assertThatThrownBy(() -> group.propose(PutStateMachine.put("a", "1")).join())
                 .hasCauseInstanceOf(RaftFailure.class);

@@ -12,7 +12,7 @@ import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
-import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
@@ -106,23 +106,23 @@ public final class TestCluster implements AutoCloseable {
         stores.remove(id);
     }
 
-    public RaftGroup<Long> group(long storeId) {
+    public JRaftGroup<Long> group(long storeId) {
         return group(storeId, REGION);
     }
 
-    RaftGroup<Long> group(long storeId, RegionId region) {
-        RaftGroup<Long> group = store(storeId).groups.get(region);
+    JRaftGroup<Long> group(long storeId, RegionId region) {
+        JRaftGroup<Long> group = store(storeId).groups.get(region);
         if (group == null) {
             throw new IllegalArgumentException("no region " + region + " on store " + storeId);
         }
         return group;
     }
 
-    public RaftGroup<Long> leader() {
+    public JRaftGroup<Long> leader() {
         return leader(REGION);
     }
 
-    RaftGroup<Long> leader(RegionId region) {
+    JRaftGroup<Long> leader(RegionId region) {
         return eventually().until(() -> currentLeader(region), found -> found != null);
     }
 
@@ -135,7 +135,7 @@ public final class TestCluster implements AutoCloseable {
         eventually()
                 .until(() -> {
                     setElectionTimeout(FAST_ELECTIONS.electionTimeout());
-                    RaftGroup<Long> leader = leader();
+                    JRaftGroup<Long> leader = leader();
                     setElectionTimeout(LONG_ELECTION_TIMEOUT);
                     return isFollowedByAll(leader);
                 });
@@ -146,7 +146,7 @@ public final class TestCluster implements AutoCloseable {
         replicas().forEach(node -> node.resetElectionTimeoutMs((int) timeout.toMillis()));
     }
 
-    private boolean isFollowedByAll(RaftGroup<Long> leader) {
+    private boolean isFollowedByAll(JRaftGroup<Long> leader) {
         return replicas().stream()
                 .allMatch(node -> PeerIdCodec.of(leader.self()).equals(node.getLeaderId()));
     }
@@ -162,10 +162,10 @@ public final class TestCluster implements AutoCloseable {
                 .pollInterval(Duration.ofMillis(20));
     }
 
-    private @Nullable RaftGroup<Long> currentLeader(RegionId region) {
-        @Nullable RaftGroup<Long> best = null;
+    private @Nullable JRaftGroup<Long> currentLeader(RegionId region) {
+        @Nullable JRaftGroup<Long> best = null;
         for (TestStore store : stores.values()) {
-            RaftGroup<Long> group = store.groups.get(region);
+            JRaftGroup<Long> group = store.groups.get(region);
             if (group != null
                     && group.state().role() == GroupState.Role.LEADER
                     && (best == null || group.state().term() > best.state().term())) {
@@ -183,7 +183,7 @@ public final class TestCluster implements AutoCloseable {
     public void put(RegionId region, String key, String value) {
         eventually()
                 .until(() -> {
-                    RaftGroup<Long> leader = currentLeader(region);
+                    JRaftGroup<Long> leader = currentLeader(region);
                     if (leader == null) {
                         return false;
                     }
@@ -204,7 +204,7 @@ public final class TestCluster implements AutoCloseable {
      * and waits for all of them. With several replicas, call {@link #pinLeader} first.
      */
     public void putMany(String prefix, int count, String value) {
-        RaftGroup<Long> leader = leader();
+        JRaftGroup<Long> leader = leader();
         List<CompletableFuture<Long>> window = new ArrayList<>();
         for (int i = 0; i < count; i++) {
             window.add(leader.propose(PutStateMachine.put(prefix + i, value)));

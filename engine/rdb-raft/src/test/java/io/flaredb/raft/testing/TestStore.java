@@ -3,8 +3,8 @@ package io.flaredb.raft.testing;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
-import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.raft.group.RaftHost;
+import io.flaredb.raft.group.JRaftGroup;
+import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.storage.RegionId;
@@ -27,11 +27,11 @@ public final class TestStore implements AutoCloseable {
 
     final long id;
     public final StorageEngine engine;
-    public final RaftHost host;
+    public final JRaftHost host;
     public final RpcServer server;
     public final MeterRegistry metrics = new SimpleMeterRegistry();
     public final List<Throwable> fatal = new CopyOnWriteArrayList<>();
-    final Map<RegionId, RaftGroup<Long>> groups = new ConcurrentHashMap<>();
+    final Map<RegionId, JRaftGroup<Long>> groups = new ConcurrentHashMap<>();
     private final Map<RegionId, PutStateMachine> machines = new ConcurrentHashMap<>();
 
     /** Opens a store and registers its address in {@code addresses}, which all stores share. */
@@ -39,7 +39,7 @@ public final class TestStore implements AutoCloseable {
         id = options.storeId();
         engine = StorageEngine.open(dir, SMALL);
         host =
-                RaftHost.open(
+                JRaftHost.open(
                         engine,
                         options,
                         addresses::get,
@@ -55,13 +55,13 @@ public final class TestStore implements AutoCloseable {
         addresses.put(id, server.address());
     }
 
-    public RaftGroup<Long> start(RegionId region, long peerId, RaftConfiguration initial) {
+    public JRaftGroup<Long> start(RegionId region, long peerId, RaftConfiguration initial) {
         return start(region, peerId, initial, new PutStateMachine(region, engine));
     }
 
-    public RaftGroup<Long> start(
+    public JRaftGroup<Long> start(
             RegionId region, long peerId, RaftConfiguration initial, PutStateMachine machine) {
-        RaftGroup<Long> group = host.start(region, peerId, initial, machine);
+        JRaftGroup<Long> group = host.start(region, peerId, initial, machine);
         machines.put(region, machine);
         groups.put(region, group);
         return group;

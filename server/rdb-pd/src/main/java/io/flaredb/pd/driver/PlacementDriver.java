@@ -189,6 +189,7 @@ public final class PlacementDriver implements AutoCloseable {
         ClusterClock cluster = environment.condition().clock();
         TimestampOracle oracle =
                 TimestampOracle.start(
+                        environment.scheduler(),
                         state,
                         () -> cluster.limitToUndisputed(environment.clock().currentTimeMillis()),
                         TSO_AHEAD);

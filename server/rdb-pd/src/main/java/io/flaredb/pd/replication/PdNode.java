@@ -16,8 +16,8 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
+import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
@@ -73,7 +73,8 @@ public final class PdNode implements AutoCloseable {
     private static final long FIRST_MEMBER_ID = 1;
     private static final Logger LOG = LoggerFactory.getLogger(PdNode.class);
 
-    private record Replica(RaftHost host, RaftGroup<Boolean> group, LeadershipMonitor leadership) {}
+    private record Replica(
+            JRaftHost host, RaftGroup<Boolean> group, LeadershipMonitor leadership) {}
 
     private final Path dataDir;
     private final PdOptions options;
@@ -302,8 +303,8 @@ public final class PdNode implements AutoCloseable {
             return;
         }
         long self = memberId();
-        RaftHost host =
-                RaftHost.open(
+        JRaftHost host =
+                JRaftHost.open(
                         engine,
                         new RaftOptions(
                                         clusterId(),

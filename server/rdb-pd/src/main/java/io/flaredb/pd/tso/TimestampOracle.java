@@ -2,9 +2,12 @@ package io.flaredb.pd.tso;
 
 import static java.lang.Long.compareUnsigned;
 
+import io.flaredb.rpc.TaskScheduler;
 import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -45,8 +48,7 @@ public final class TimestampOracle implements AutoCloseable {
     private final WallClock clock;
     private final long window; // in timestamps
     private final long raiseThreshold; // The mark is raised when fewer timestamps than this remain.
-    private final long idleNanos;
-    private final Thread extender;
+    private volatile @Nullable ScheduledExecutorService extender; // null until started
 
     /** The next unallocated timestamp, or {@link #END} if the oracle is closed or exhausted. */
     private final AtomicLong next;
@@ -56,7 +58,7 @@ public final class TimestampOracle implements AutoCloseable {
      */
     private volatile long highWaterMark;
 
-    /** Whether a wake-up of the extender is pending. Avoids one unpark per request. */
+    /** Whether a wake-up of the extender is pending. Avoids one task per request. */
     private volatile boolean wakeUpPending;
 
     /** The cause of the last failure to raise the mark. Only the extender thread writes it. */
@@ -70,11 +72,9 @@ public final class TimestampOracle implements AutoCloseable {
         this.clock = clock;
         this.window = TimestampLayout.firstOf(ahead.toMillis());
         this.raiseThreshold = window / 2;
-        this.idleNanos = ahead.toNanos() / 4;
+
         this.next = new AtomicLong(firstFree);
         this.highWaterMark = firstFree;
-        this.extender = new Thread(this::extendUntilClosed, "tso-bound");
-        extender.setDaemon(true);
     }
 
     /**
@@ -85,9 +85,13 @@ public final class TimestampOracle implements AutoCloseable {
      *     this far ahead of the clock
      * @throws RuntimeException if {@code store} cannot be read or written
      */
-    public static TimestampOracle start(HighWaterMarkStore store, WallClock clock, Duration ahead) {
+    public static TimestampOracle start(
+            TaskScheduler scheduler, HighWaterMarkStore store, WallClock clock, Duration ahead) {
         TimestampOracle oracle = load(store, clock, ahead);
-        oracle.extender.start();
+        ScheduledExecutorService thread = scheduler.newSerialExecutor("tso-bound");
+        oracle.extender = thread;
+        long nanos = Math.min(ahead.toNanos() / 4, RETRY_NANOS);
+        thread.scheduleWithFixedDelay(oracle::extend, nanos, nanos, TimeUnit.NANOSECONDS);
         return oracle;
     }
 
@@ -151,9 +155,12 @@ public final class TimestampOracle implements AutoCloseable {
         // This also fails the compare-and-set of a concurrent caller. Its timestamp could
         // otherwise be above the lowered mark, where the next oracle starts.
         long firstFree = next.getAndSet(END);
-        LockSupport.unpark(extender);
+        ScheduledExecutorService thread = extender;
         try {
-            extender.join();
+            if (thread != null) {
+                thread.shutdown();
+                thread.awaitTermination(Long.MAX_VALUE, TimeUnit.NANOSECONDS);
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return;
@@ -193,16 +200,12 @@ public final class TimestampOracle implements AutoCloseable {
         }
     }
 
-    private void extendUntilClosed() {
-        while (!closed) {
-            if (tryRaiseMark()) {
-                wakeUpPending = false;
-                if (!needsRaise(highWaterMark, maxUnsigned(next.get(), clockFloor()))) {
-                    LockSupport.parkNanos(idleNanos);
-                }
-            } else {
-                // wakeUpPending stays set, so requests cannot turn the backoff into a busy loop.
-                LockSupport.parkNanos(RETRY_NANOS);
+    private void extend() {
+        // After a failure, wakeUpPending stays set, so requests cannot cause a busy loop.
+        while (!closed && tryRaiseMark()) {
+            wakeUpPending = false;
+            if (!needsRaise(highWaterMark, maxUnsigned(next.get(), clockFloor()))) {
+                return;
             }
         }
     }
@@ -257,9 +260,14 @@ public final class TimestampOracle implements AutoCloseable {
     }
 
     private void wakeExtender() {
-        if (!wakeUpPending) {
+        ScheduledExecutorService thread = extender;
+        if (!wakeUpPending && thread != null) {
             wakeUpPending = true;
-            LockSupport.unpark(extender);
+            try {
+                thread.execute(this::extend);
+            } catch (RejectedExecutionException e) {
+                LOG.debug("the oracle is closed", e);
+            }
         }
     }
 

@@ -3,6 +3,7 @@ package io.flaredb.pd.tso;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.rpc.TaskScheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -35,7 +36,9 @@ class TimestampOracleRaceTest {
         FakeHighWaterMarkStore store = new FakeHighWaterMarkStore(0);
         List<Run> runs = new ArrayList<>();
         AtomicBoolean done = new AtomicBoolean();
-        try (TimestampOracle oracle = TimestampOracle.start(store, clock, Duration.ofMillis(10));
+        try (TimestampOracle oracle =
+                        TimestampOracle.start(
+                                TaskScheduler.SYSTEM, store, clock, Duration.ofMillis(10));
                 ExecutorService threads = Executors.newFixedThreadPool(THREADS + 1)) {
             Future<?> faultInjector =
                     threads.submit(() -> injectFaults(new Random(seed), clock, store, done));

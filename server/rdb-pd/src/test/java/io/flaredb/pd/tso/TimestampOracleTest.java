@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.rpc.TaskScheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -173,7 +174,8 @@ class TimestampOracleTest {
     @Test
     void failsInsteadOfWrappingAround() {
         FakeHighWaterMarkStore nearTheEnd = new FakeHighWaterMarkStore(-1L - 3L * MAX_COUNT);
-        TimestampOracle oracle = TimestampOracle.start(nearTheEnd, clock, AHEAD);
+        TimestampOracle oracle =
+                TimestampOracle.start(TaskScheduler.SYSTEM, nearTheEnd, clock, AHEAD);
         started.add(oracle);
         assertThat(oracle.allocate(MAX_COUNT)).isEqualTo(-1L - 3L * MAX_COUNT);
         oracle.allocate(MAX_COUNT);
@@ -217,13 +219,15 @@ class TimestampOracleTest {
     @ParameterizedTest
     @ValueSource(longs = {0, 9, 3_600_001})
     void rejectsWindowOutOfRange(long millis) {
-        assertThatThrownBy(() -> TimestampOracle.start(store, clock, Duration.ofMillis(millis)))
+        assertThatThrownBy(() ->
+                        TimestampOracle.start(
+                                TaskScheduler.SYSTEM, store, clock, Duration.ofMillis(millis)))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("must be between 10 ms and 1 hour");
     }
 
     private TimestampOracle start() {
-        TimestampOracle oracle = TimestampOracle.start(store, clock, AHEAD);
+        TimestampOracle oracle = TimestampOracle.start(TaskScheduler.SYSTEM, store, clock, AHEAD);
         started.add(oracle);
         return oracle;
     }

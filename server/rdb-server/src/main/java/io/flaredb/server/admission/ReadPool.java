@@ -2,12 +2,12 @@ package io.flaredb.server.admission;
 
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
 import java.util.Objects;
-import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -50,6 +50,7 @@ public final class ReadPool implements AutoCloseable {
      */
     private record Scanner(Object client) {}
 
+    private final TaskScheduler scheduler;
     private final ThreadPoolExecutor threads;
     private final ReadLimits limits;
     private final RequestMemoryBudget budget;
@@ -65,17 +66,11 @@ public final class ReadPool implements AutoCloseable {
     private int readyScans;
     private long endedRuns;
 
-    public ReadPool(ReadLimits limits) {
+    public ReadPool(TaskScheduler scheduler, ReadLimits limits) {
+        this.scheduler = scheduler;
         this.limits = limits;
         this.budget = new RequestMemoryBudget(limits.maxQueuedBytes());
-        this.threads =
-                new ThreadPoolExecutor(
-                        limits.threads(),
-                        limits.threads(),
-                        0,
-                        TimeUnit.SECONDS,
-                        new ArrayBlockingQueue<>(limits.maxQueued()),
-                        Thread.ofPlatform().daemon().name("read-", 0).factory());
+        this.threads = scheduler.newPool("read", limits.threads(), limits.maxQueued());
     }
 
     /**
@@ -213,7 +208,7 @@ public final class ReadPool implements AutoCloseable {
         }
 
         void run() {
-            startNanos = System.nanoTime();
+            startNanos = scheduler.nanoTime();
             try {
                 read.accept(this);
             } catch (PostponedException _) {
@@ -237,7 +232,7 @@ public final class ReadPool implements AutoCloseable {
             if (!isExpensive) {
                 workBytes += bytes;
                 if (++reports % REPORTS_PER_CLOCK_READ == 0
-                        && System.nanoTime() - startNanos > EXPENSIVE_NANOS) {
+                        && scheduler.nanoTime() - startNanos > EXPENSIVE_NANOS) {
                     workBytes = EXPENSIVE_BYTES;
                 }
                 if (workBytes >= EXPENSIVE_BYTES) {

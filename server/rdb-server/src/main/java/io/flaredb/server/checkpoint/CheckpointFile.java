@@ -2,6 +2,7 @@ package io.flaredb.server.checkpoint;
 
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.StorageException;
 import java.nio.file.Path;
@@ -27,6 +28,7 @@ public final class CheckpointFile implements AutoCloseable {
     /** Log positions change with every write, so they alone cause a save only at this interval. */
     private static final Duration LOG_POSITION_SAVE_INTERVAL = Duration.ofMinutes(1);
 
+    private final TaskScheduler scheduler;
     private final ChecksummedFile file;
     private final TimeSource clock;
     private final AtomicReference<PdCheckpoint> latest;
@@ -44,9 +46,11 @@ public final class CheckpointFile implements AutoCloseable {
      * @param checkDirectory throws a {@link StorageException} if the directory has been replaced
      * @throws StorageException if the file cannot be read or is corrupt
      */
-    public CheckpointFile(Path dataDir, Runnable checkDirectory, TimeSource clock) {
+    public CheckpointFile(
+            TaskScheduler scheduler, Path dataDir, Runnable checkDirectory, TimeSource clock) {
         this.file = new ChecksummedFile(dataDir, NAME, checkDirectory);
         this.clock = clock;
+        this.scheduler = scheduler;
         this.storedNanos = clock.nanoTime();
         this.stored = file.read(PdCheckpoint.parser(), PdCheckpoint.getDefaultInstance());
         this.latest = new AtomicReference<>(stored);
@@ -63,7 +67,7 @@ public final class CheckpointFile implements AutoCloseable {
      */
     public void update(PdCheckpoint received) {
         if (needsSave(offer(received)) && saving.compareAndSet(false, true)) {
-            Thread.ofVirtual().name("pd-checkpoint").start(this::saveLatest);
+            scheduler.virtualThreads("pd-checkpoint").execute(this::saveLatest);
         }
     }
 

@@ -11,6 +11,7 @@ import io.flaredb.proto.recovery.GetGenerationResponse;
 import io.flaredb.proto.recovery.GetStoreReportRequest;
 import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.proto.recovery.StoreReport;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.grpc.Status;
@@ -32,6 +33,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
     private static final int MAX_CALLS_IN_FLIGHT = 8;
 
     private final Semaphore calls = new Semaphore(MAX_CALLS_IN_FLIGHT);
+    private final TaskScheduler scheduler;
     private final CheckpointFile checkpoints;
     private final PolicyFile policy;
     private final GrpcPdClient pd;
@@ -49,6 +51,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
      * @param regions returns the stored descriptors of the store's replicas
      */
     public CheckpointService(
+            TaskScheduler scheduler,
             CheckpointFile checkpoints,
             PolicyFile policy,
             GrpcPdClient pd,
@@ -64,6 +67,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
         this.registration = registration;
         this.regions = regions;
         this.clock = clock;
+        this.scheduler = scheduler;
     }
 
     @Override
@@ -165,9 +169,9 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
         // Without a cancel handler, responding to a cancelled call throws.
         ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) out;
         call.setOnCancelHandler(() -> {});
-        Thread.ofVirtual()
-                .name("store-report")
-                .start(() -> {
+        scheduler
+                .virtualThreads("store-report")
+                .execute(() -> {
                     try {
                         out.onNext(work.apply(call::isCancelled));
                         out.onCompleted();

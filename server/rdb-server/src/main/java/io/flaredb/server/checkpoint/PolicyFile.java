@@ -3,6 +3,7 @@ package io.flaredb.server.checkpoint;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.PushPolicyRequest;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.storage.StorageException;
 import java.nio.file.Path;
@@ -20,6 +21,7 @@ public final class PolicyFile implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PolicyFile.class);
     static final String NAME = "ACCESS_POLICY";
 
+    private final TaskScheduler scheduler;
     private final ChecksummedFile file;
     private final AccessControl accessControl;
     private final AtomicReference<PushPolicyRequest> latest;
@@ -40,9 +42,14 @@ public final class PolicyFile implements AutoCloseable {
      * @throws StorageException if the file cannot be read or is corrupt
      */
     public PolicyFile(
-            Path dataDir, long clusterId, Runnable checkDirectory, AccessControl accessControl) {
+            TaskScheduler scheduler,
+            Path dataDir,
+            long clusterId,
+            Runnable checkDirectory,
+            AccessControl accessControl) {
         this.file = new ChecksummedFile(dataDir, NAME, checkDirectory);
         this.accessControl = accessControl;
+        this.scheduler = scheduler;
         PushPolicyRequest none = PushPolicyRequest.getDefaultInstance();
         this.latest = new AtomicReference<>(none);
         PushPolicyRequest stored = file.read(PushPolicyRequest.parser(), none);
@@ -73,7 +80,7 @@ public final class PolicyFile implements AutoCloseable {
     public void update(long clusterId, AccessPolicy policy) {
         enforce(PushPolicyRequest.newBuilder().setClusterId(clusterId).setPolicy(policy).build());
         if (revision() > storedRevision && saving.compareAndSet(false, true)) {
-            Thread.ofVirtual().name("policy-save").start(this::saveInBackground);
+            scheduler.virtualThreads("policy-save").execute(this::saveInBackground);
         }
     }
 

@@ -1,6 +1,7 @@
 package io.flaredb.server.compaction;
 
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
@@ -11,7 +12,6 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -50,9 +50,7 @@ public final class StoreCompactor implements AutoCloseable {
     private final Duration tick;
     private final Counter reclaimedBytes;
     private final SpaceReclaimer reclaimer;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("store-compactor").factory());
+    private final ScheduledExecutorService thread;
     private final CompletableFuture<Void> closed = new CompletableFuture<>();
     private @Nullable CompletableFuture<Result> queued; // guarded by this
 
@@ -71,12 +69,17 @@ public final class StoreCompactor implements AutoCloseable {
      * @param tick the interval between checks while disk space is low
      */
     public StoreCompactor(
-            StorageEngine engine, RaftHost host, Duration tick, MeterRegistry metrics) {
+            TaskScheduler scheduler,
+            StorageEngine engine,
+            RaftHost host,
+            Duration tick,
+            MeterRegistry metrics) {
         this.reclaimedBytes =
                 Counter.builder("flaredb.store.reclaimed")
                         .description("The disk space that the compaction of deleted data has freed")
                         .baseUnit("bytes")
                         .register(metrics);
+        this.thread = scheduler.newSerialExecutor("store-compactor");
         this.engine = engine;
         this.host = host;
         this.tick = tick;

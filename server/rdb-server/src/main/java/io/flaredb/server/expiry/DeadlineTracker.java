@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;
@@ -33,6 +34,7 @@ final class DeadlineTracker implements AutoCloseable {
     private static final long RETRY_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
     private static final int SCAN_PAGE_ENTRIES = 8_192;
 
+    private final TaskScheduler scheduler;
     private final LeaderTenure tenure;
     private final RegionPeer region;
     private final DeadlineSource source;
@@ -41,7 +43,7 @@ final class DeadlineTracker implements AutoCloseable {
     private final DeadlineQueue queue;
     private final Runnable unsubscribe;
     private final AtomicInteger inFlight = new AtomicInteger();
-    private volatile long nextScanNanos = System.nanoTime();
+    private volatile long nextScanNanos;
     private volatile boolean scanning;
     private volatile boolean closed;
 
@@ -49,7 +51,13 @@ final class DeadlineTracker implements AutoCloseable {
      * @param wakeUp makes the scheduler call {@link #expireDue} again without delay
      */
     DeadlineTracker(
-            LeaderTenure tenure, DeadlineSource source, ExpiryMetrics metrics, Runnable wakeUp) {
+            TaskScheduler scheduler,
+            LeaderTenure tenure,
+            DeadlineSource source,
+            ExpiryMetrics metrics,
+            Runnable wakeUp) {
+        this.scheduler = scheduler;
+        this.nextScanNanos = scheduler.nanoTime();
         this.tenure = tenure;
         this.region = tenure.peer();
         this.source = source;
@@ -66,7 +74,9 @@ final class DeadlineTracker implements AutoCloseable {
 
     /** Starts to refill the queue if the deadlines that it omits are near. */
     void scanIfNeeded(long nowMillis, Executor scanner, Consumer<Throwable> onFailure) {
-        if (!scanning && System.nanoTime() - nextScanNanos >= 0 && queue.tryBeginScan(nowMillis)) {
+        if (!scanning
+                && scheduler.nanoTime() - nextScanNanos >= 0
+                && queue.tryBeginScan(nowMillis)) {
             scanning = true;
             scanner.execute(() -> {
                 try {
@@ -148,7 +158,7 @@ final class DeadlineTracker implements AutoCloseable {
 
     /** Discards the queue, which may now lack deadlines. A scan refills it after a delay. */
     private void startOver() {
-        nextScanNanos = System.nanoTime() + RETRY_DELAY_NANOS;
+        nextScanNanos = scheduler.nanoTime() + RETRY_DELAY_NANOS;
         queue.invalidate();
     }
 

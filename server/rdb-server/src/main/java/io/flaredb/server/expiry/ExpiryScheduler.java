@@ -5,6 +5,7 @@ import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.region.LeaderTenure;
@@ -19,9 +20,11 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -54,9 +57,13 @@ public final class ExpiryScheduler implements AutoCloseable {
     /** A tick that takes longer to commit shows an outage, such as a stalled disk. */
     private static final long STALL_NANOS = TimeUnit.SECONDS.toNanos(1);
 
+    /** A led region queues at most one scan per source. */
+    private static final int MAX_QUEUED_SCANS = 16_384;
+
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
     private static final RaftCommand TICK = new RaftCommand.Tick();
 
+    private final TaskScheduler scheduler;
     private final StorageEngine engine;
     private final PeerRegistry regions;
     private final List<DeadlineSource> sources;
@@ -64,17 +71,15 @@ public final class ExpiryScheduler implements AutoCloseable {
     private final List<ExpiryMetrics> metrics; // one per source
     private final Consumer<Throwable> onFatal;
     private final LogRateLimiter failureLog = new LogRateLimiter();
-    private final Thread thread =
-            Thread.ofPlatform().name("expiry").daemon().unstarted(this::runUntilClosed);
-    private final ExecutorService scanner =
-            Executors.newFixedThreadPool(
-                    2, Thread.ofPlatform().name("expiry-scan-", 0).daemon().factory());
+    private final ScheduledExecutorService thread;
+    private final ExecutorService scanner;
+    private final AtomicBoolean wakeUpPending = new AtomicBoolean();
 
     // Changed only by the scheduler's thread.
     private final Map<RegionPeer, LedRegion> led = new ConcurrentHashMap<>();
+    private Future<?> earlyRound = CompletableFuture.completedFuture(null);
 
     private volatile long budgetBytes = DEFAULT_BUDGET_BYTES;
-    private volatile boolean closed;
 
     /** A region that this store leads and that has used region time. */
     private static final class LedRegion {
@@ -104,11 +109,15 @@ public final class ExpiryScheduler implements AutoCloseable {
      * @param onFatal called if a scan detects corruption
      */
     public ExpiryScheduler(
+            TaskScheduler scheduler,
             StorageEngine engine,
             PeerRegistry regions,
             List<DeadlineSource> sources,
             MetricGroup meters,
             Consumer<Throwable> onFatal) {
+        this.scheduler = scheduler;
+        this.thread = scheduler.newSerialExecutor("expiry");
+        this.scanner = scheduler.newPool("expiry-scan", 2, MAX_QUEUED_SCANS);
         this.engine = engine;
         this.regions = regions;
         this.sources = List.copyOf(sources);
@@ -126,22 +135,25 @@ public final class ExpiryScheduler implements AutoCloseable {
 
     /** Arranges for the thread to start when it is first needed. Call it once. */
     public void start() {
-        regions.elapsedClock().whenUsed(thread::start);
+        regions.elapsedClock()
+                .whenUsed(() ->
+                        thread.scheduleWithFixedDelay(
+                                this::run, 0, MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS));
     }
 
-    private void runUntilClosed() {
-        while (!closed) {
-            long waitMillis = MAX_WAIT_MILLIS;
-            try {
-                waitMillis = runRound();
-            } catch (RuntimeException | Error e) {
-                // The queues may have lost deadlines, so the next round scans again.
-                led.keySet().forEach(this::release);
-                onFailure(e);
+    private void run() {
+        wakeUpPending.set(false);
+        earlyRound.cancel(false);
+        try {
+            long waitMillis = runRound();
+            if (waitMillis < MAX_WAIT_MILLIS) {
+                earlyRound = thread.schedule(this::run, waitMillis, TimeUnit.MILLISECONDS);
             }
-            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(waitMillis));
+        } catch (RuntimeException | Error e) {
+            // The queues may have lost deadlines, so the next round scans again.
+            led.keySet().forEach(this::release);
+            onFailure(e);
         }
-        led.keySet().forEach(this::release);
     }
 
     /** Returns the time until the next round, in milliseconds. */
@@ -191,7 +203,11 @@ public final class ExpiryScheduler implements AutoCloseable {
                 for (int i = 0; i < sources.size(); i++) {
                     trackers.add(
                             new DeadlineTracker(
-                                    current, sources.get(i), metrics.get(i), this::wakeUp));
+                                    scheduler,
+                                    current,
+                                    sources.get(i),
+                                    metrics.get(i),
+                                    this::wakeUp));
                 }
                 led.put(region, new LedRegion(current, trackers));
             }
@@ -220,7 +236,7 @@ public final class ExpiryScheduler implements AutoCloseable {
     }
 
     private void detectStall(RegionPeer region, LedRegion state) {
-        if (!state.tick.isDone() && System.nanoTime() - state.tickStartNanos > STALL_NANOS) {
+        if (!state.tick.isDone() && scheduler.nanoTime() - state.tickStartNanos > STALL_NANOS) {
             region.clock().recordOutageSince(loggedMillis(region));
         }
     }
@@ -232,7 +248,7 @@ public final class ExpiryScheduler implements AutoCloseable {
         if (nearest != DeadlineSource.NEVER
                 && (isUrgent || nowMillis - loggedMillis(region) >= interval)
                 && state.tick.isDone()) {
-            state.tickStartNanos = System.nanoTime();
+            state.tickStartNanos = scheduler.nanoTime();
             state.tick = tick(region);
         }
     }
@@ -250,41 +266,38 @@ public final class ExpiryScheduler implements AutoCloseable {
     }
 
     private void wakeUp() {
-        LockSupport.unpark(thread);
+        try {
+            if (wakeUpPending.compareAndSet(false, true)) {
+                thread.execute(this::run);
+            }
+        } catch (RejectedExecutionException e) {
+            log.debug("expiry has stopped", e);
+        }
     }
 
     private void onFailure(Throwable failure) {
         if (failure instanceof DataCorruptionException) {
             onFatal.accept(failure);
-        } else if (failureLog.isDue()) {
+        } else if (!thread.isShutdown() && failureLog.isDue()) {
             log.warn("expiry failed and will be retried", failure);
         }
     }
 
-    /**
-     * Logs the time of every led region that has deadlines, so that a restart loses none of it.
-     * Waits up to {@code timeout}, and ignores failures.
-     */
-    public void tickAll(Duration timeout) {
-        CompletableFuture<?>[] ticks =
+    /** Logs the time of every led region that has deadlines, so that a restart loses none of it. */
+    public CompletableFuture<?> tickAll() {
+        return CompletableFuture.allOf(
                 led.entrySet().stream()
                         .filter(entry -> entry.getValue().nearestMillis() != DeadlineSource.NEVER)
                         .map(entry -> tick(entry.getKey()))
-                        .toArray(CompletableFuture<?>[]::new);
-        if (ticks.length > 0) {
-            CompletableFuture.allOf(ticks)
-                    .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
-                    .exceptionally(_ -> null)
-                    .join();
-        }
+                        .toArray(CompletableFuture<?>[]::new));
     }
 
     /** Stops the threads and waits for them. Idempotent. */
     @Override
     public void close() {
-        closed = true;
-        wakeUp();
-        Uninterruptibles.joinUninterruptibly(thread, STOP_TIMEOUT);
+        thread.shutdown();
+        var _ = Uninterruptibles.awaitTerminationUninterruptibly(thread, STOP_TIMEOUT);
+        led.keySet().forEach(this::release);
         scanner.shutdown();
         if (!Uninterruptibles.awaitTerminationUninterruptibly(scanner, STOP_TIMEOUT)) {
             log.warn(

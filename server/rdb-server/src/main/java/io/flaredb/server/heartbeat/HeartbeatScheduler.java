@@ -1,8 +1,8 @@
 package io.flaredb.server.heartbeat;
 
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.placement.PdException;
 import java.time.Duration;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -21,10 +21,9 @@ public final class HeartbeatScheduler implements AutoCloseable {
     /** A shorter outage is normal during an election of the PD, and while a cluster shuts down. */
     private static final long GRACE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+    private final TaskScheduler scheduler;
     private final Duration interval;
-    private final ScheduledExecutorService executor =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().name("heartbeats").daemon().factory());
+    private final ScheduledExecutorService executor;
     private final AtomicBoolean triggered = new AtomicBoolean();
 
     // Heartbeat thread only.
@@ -33,8 +32,10 @@ public final class HeartbeatScheduler implements AutoCloseable {
 
     private volatile @Nullable Runnable task; // null until started
 
-    public HeartbeatScheduler(Duration interval) {
+    public HeartbeatScheduler(TaskScheduler scheduler, Duration interval) {
+        this.executor = scheduler.newSerialExecutor("heartbeats");
         this.interval = interval;
+        this.scheduler = scheduler;
     }
 
     /**
@@ -84,7 +85,7 @@ public final class HeartbeatScheduler implements AutoCloseable {
     }
 
     private void onFailure(Throwable failure) {
-        long now = System.nanoTime();
+        long now = scheduler.nanoTime();
         if (failingSinceNanos == null) {
             failingSinceNanos = now;
         }

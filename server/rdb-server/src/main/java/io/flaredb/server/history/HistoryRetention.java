@@ -2,6 +2,7 @@ package io.flaredb.server.history;
 
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
@@ -12,7 +13,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -49,9 +49,7 @@ public final class HistoryRetention implements AutoCloseable {
     private final Set<ChangeHistory> histories = ConcurrentHashMap.newKeySet();
     private final LogRateLimiter failureLog = new LogRateLimiter();
     private final LogRateLimiter diskLog = new LogRateLimiter();
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("history-retention").factory());
+    private final ScheduledExecutorService thread;
     private boolean started; // guarded by this
 
     /**
@@ -61,12 +59,14 @@ public final class HistoryRetention implements AutoCloseable {
      * @param metrics closed with this object
      */
     public HistoryRetention(
+            TaskScheduler scheduler,
             DiskSpaceMonitor disk,
             long maxBytes,
             Duration maxAge,
             LongSupplier wallMillis,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
+        this.thread = scheduler.newSerialExecutor("history-retention");
         this.disk = disk;
         this.maxBytes = Math.min(maxBytes, disk.diskBytes() / DISK_DIVISOR);
         this.maxAgeMillis = maxAge.toMillis();

@@ -9,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.lease.AttachmentIndex.LeaseKeys;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -60,12 +61,13 @@ final class AttachmentCleaner {
     private static final int PAGE_KEYS = 4_096;
     private static final int PAGE_BYTES = 256 * 1024;
 
+    private final TaskScheduler scheduler;
     private final StorageEngine engine;
     private final RegionPeer region;
     private final LeaderTenure tenure;
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
-    private final long startNanos = System.nanoTime();
+    private final long startNanos;
     private final CompletableFuture<Void> loaded = new CompletableFuture<>();
 
     private final AttachmentIndex index; // guarded by this
@@ -80,12 +82,15 @@ final class AttachmentCleaner {
     private boolean closed; // guarded by this
 
     AttachmentCleaner(
+            TaskScheduler scheduler,
             StorageEngine engine,
             LeaderTenure tenure,
             LeaseLookup lookup,
             Semaphore budgetBytes,
             Consumer<Throwable> onCorruption) {
         this.onCorruption = onCorruption;
+        this.scheduler = scheduler;
+        this.startNanos = scheduler.nanoTime();
         this.engine = engine;
         this.region = tenure.peer();
         this.tenure = tenure;
@@ -96,7 +101,7 @@ final class AttachmentCleaner {
     /** Starts loading the index. The cleaner must already be receiving the region's updates. */
     synchronized void start() {
         if (!running && !closed) {
-            Thread.ofVirtual().name("lease-cleanup").start(this::run);
+            scheduler.virtualThreads("lease-cleanup").execute(this::run);
             running = true;
         }
     }
@@ -419,6 +424,6 @@ final class AttachmentCleaner {
 
     /** Only paces the checks, so it need not be the region's clock. */
     private long nowMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos);
+        return TimeUnit.NANOSECONDS.toMillis(scheduler.nanoTime() - startNanos);
     }
 }

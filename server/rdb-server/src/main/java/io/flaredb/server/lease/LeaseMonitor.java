@@ -11,6 +11,7 @@ import io.flaredb.kv.lease.LeaseUpdate;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.region.LeaderTenure;
@@ -67,6 +68,7 @@ public final class LeaseMonitor implements AutoCloseable {
         }
     }
 
+    private final TaskScheduler scheduler;
     private final StorageEngine engine;
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
@@ -92,20 +94,29 @@ public final class LeaseMonitor implements AutoCloseable {
      * @param onCorruption called if the expiry index is corrupt
      */
     public LeaseMonitor(
+            TaskScheduler scheduler,
             StorageEngine engine,
             LeaseLookup lookup,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
-        this(engine, lookup, metrics, onCorruption, (int) HeapBudget.ATTACHED_KEYS.bytes());
+        this(
+                scheduler,
+                engine,
+                lookup,
+                metrics,
+                onCorruption,
+                (int) HeapBudget.ATTACHED_KEYS.bytes());
     }
 
     /** Creates a monitor with a custom memory budget. Visible for tests. */
     LeaseMonitor(
+            TaskScheduler scheduler,
             StorageEngine engine,
             LeaseLookup lookup,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption,
             int maxIndexBytes) {
+        this.scheduler = scheduler;
         this.engine = engine;
         this.lookup = lookup;
         this.metrics = metrics;
@@ -282,7 +293,8 @@ public final class LeaseMonitor implements AutoCloseable {
             return current;
         }
         AttachmentCleaner cleaner =
-                new AttachmentCleaner(engine, tenure, lookup, indexBudgetBytes, onCorruption);
+                new AttachmentCleaner(
+                        scheduler, engine, tenure, lookup, indexBudgetBytes, onCorruption);
         cleaners.put(region, cleaner);
         tenure.whenEnded(() -> {
             cleaners.remove(region, cleaner);

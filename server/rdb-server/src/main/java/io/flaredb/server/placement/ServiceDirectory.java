@@ -3,6 +3,7 @@ package io.flaredb.server.placement;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.rpc.TaskScheduler;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -27,6 +28,7 @@ public final class ServiceDirectory {
     public record Offer(long storeId, String storeAddress, String url) {}
 
     private final Map<String, String> ownUrls = new ConcurrentHashMap<>();
+    private final TaskScheduler scheduler;
     private final Runnable triggerHeartbeat;
     private volatile List<StoreStatus> stores = List.of();
     private volatile Supplier<List<StoreStatus>> source = List::of;
@@ -37,8 +39,9 @@ public final class ServiceDirectory {
     @GuardedBy("this")
     private CompletableFuture<?> refresh = CompletableFuture.completedFuture(null);
 
-    public ServiceDirectory(Runnable triggerHeartbeat) {
+    public ServiceDirectory(TaskScheduler scheduler, Runnable triggerHeartbeat) {
         this.triggerHeartbeat = triggerHeartbeat;
+        this.scheduler = scheduler;
     }
 
     /**
@@ -72,7 +75,8 @@ public final class ServiceDirectory {
         if (refresh.isDone()) {
             refresh =
                     CompletableFuture.runAsync(
-                            () -> update(source.get()), Thread::startVirtualThread);
+                            () -> update(source.get()),
+                            scheduler.virtualThreads("service-refresh"));
         }
         return refresh.copy();
     }

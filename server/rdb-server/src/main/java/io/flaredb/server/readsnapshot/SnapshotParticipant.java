@@ -9,6 +9,7 @@ import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.ChangeRejectedException;
@@ -23,7 +24,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -46,9 +47,7 @@ public final class SnapshotParticipant implements AutoCloseable {
     private final MetricGroup metrics;
     private final Timer pauses;
     private final Map<RegionPeer, WriteHold> holds = new ConcurrentHashMap<>();
-    private final ScheduledThreadPoolExecutor scheduler =
-            new ScheduledThreadPoolExecutor(
-                    1, Thread.ofPlatform().daemon().name("snapshot-timer").factory());
+    private final ScheduledExecutorService scheduler;
 
     /**
      * Creates the participant of a store.
@@ -57,6 +56,7 @@ public final class SnapshotParticipant implements AutoCloseable {
      *     in all their regions
      */
     public SnapshotParticipant(
+            TaskScheduler threads,
             StorageEngine engine,
             RegionRouter router,
             Supplier<Collection<RegionPeer>> regions,
@@ -64,6 +64,7 @@ public final class SnapshotParticipant implements AutoCloseable {
             Function<RegionPeer, CompletableFuture<Void>> finishCommits,
             MetricGroup metrics) {
         this.engine = engine;
+        this.scheduler = threads.newSerialExecutor("snapshot-timer");
         this.router = router;
         this.regions = regions;
         this.readPool = readPool;
@@ -269,7 +270,9 @@ public final class SnapshotParticipant implements AutoCloseable {
     @Override
     public void close() {
         holds.values().forEach(WriteHold::interrupt);
-        scheduler.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
+        if (!scheduler.isShutdown()) {
+            scheduler.execute(scheduler::shutdownNow); // drops the timers after the queued writes
+        }
         scheduler.close();
         regions.get().forEach(region -> region.pins().close());
         metrics.close();

@@ -13,7 +13,6 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.log.RaftLogEditor;
-import io.flaredb.raft.scheduler.BatchingExecutor;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
@@ -69,7 +68,7 @@ public final class PeerRegistry {
     private final ChecksumWorker checksumWorker;
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
-    private final ProposalLimiter proposalLimiter = new ProposalLimiter(new BatchingExecutor());
+    private final ProposalLimiter proposalLimiter;
     // Guarded by this.
     private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
     private volatile Runnable changeListener = () -> {};
@@ -119,6 +118,7 @@ public final class PeerRegistry {
         this.engine = engine;
         this.storeId = storeId;
         this.host = host;
+        this.proposalLimiter = new ProposalLimiter(host.newProposalExecutor());
         this.historyRetention = historyRetention;
         this.onChange = onChange;
         this.onFatal = onFatal;

@@ -7,6 +7,7 @@ import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetLostStoresResponse;
 import io.flaredb.proto.region.GetReplicaStatesRequest;
 import io.flaredb.proto.region.GetReplicaStatesResponse;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
@@ -25,6 +26,7 @@ public final class StoreService extends FlareStoreImplBase {
     /** The number of calls that may read the state of all replicas at the same time. */
     private static final int MAX_REPORTS = 8;
 
+    private final TaskScheduler scheduler;
     private final StoreIdentity self;
     private final StoreCompactor compactor;
     private final RegionRecoverer recoverer;
@@ -33,6 +35,7 @@ public final class StoreService extends FlareStoreImplBase {
     private final Semaphore calls = new Semaphore(MAX_CALLS);
 
     public StoreService(
+            TaskScheduler scheduler,
             StoreIdentity self,
             StoreCompactor compactor,
             RegionRecoverer recoverer,
@@ -40,6 +43,7 @@ public final class StoreService extends FlareStoreImplBase {
         this.recoverer = recoverer;
         this.banDetector = banDetector;
         this.self = self;
+        this.scheduler = scheduler;
         this.compactor = compactor;
     }
 
@@ -88,9 +92,9 @@ public final class StoreService extends FlareStoreImplBase {
             return;
         }
         ignoreCancellation(out);
-        Thread.ofVirtual()
-                .name("replica-states")
-                .start(() -> {
+        scheduler
+                .virtualThreads("replica-states")
+                .execute(() -> {
                     try {
                         out.onNext(
                                 GetReplicaStatesResponse.newBuilder()

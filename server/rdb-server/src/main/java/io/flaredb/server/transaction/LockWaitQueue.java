@@ -22,6 +22,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /**
@@ -43,6 +44,7 @@ public final class LockWaitQueue {
     private static final Duration EXTENSION_RETRY_DELAY = Duration.ofMillis(100);
 
     private final ScheduledExecutorService thread;
+    private final LongSupplier nanoClock;
     private final TieredMemoryBudget budget;
     private final Duration maxWait;
     private final Timer waitTime;
@@ -51,8 +53,13 @@ public final class LockWaitQueue {
     private final Map<TransactionTable, RegionQueue> queues = new ConcurrentHashMap<>();
 
     LockWaitQueue(
-            ScheduledExecutorService thread, long maxBytes, Duration maxWait, MetricGroup metrics) {
+            ScheduledExecutorService thread,
+            LongSupplier nanoClock,
+            long maxBytes,
+            Duration maxWait,
+            MetricGroup metrics) {
         this.thread = thread;
+        this.nanoClock = nanoClock;
         this.budget = new TieredMemoryBudget(maxBytes);
         this.maxWait = maxWait;
         this.waitTime =
@@ -150,13 +157,13 @@ public final class LockWaitQueue {
         return Futures.unwrap(failure) instanceof BlockedException;
     }
 
-    private static final class Waiter<R> {
+    private final class Waiter<R> {
         final Footprint footprint;
         final boolean isPrepare;
         final Duration retryDelay;
         final Supplier<CompletableFuture<R>> operation;
         final CompletableFuture<R> result = new CompletableFuture<>();
-        final long startNanos = System.nanoTime();
+        final long startNanos = nanoClock.getAsLong();
         boolean running; // confined to the thread
         Duration nextAttempt = Duration.ZERO; // since the start; confined to the thread
 
@@ -172,7 +179,7 @@ public final class LockWaitQueue {
         }
 
         Duration waited() {
-            return Duration.ofNanos(System.nanoTime() - startNanos);
+            return Duration.ofNanos(nanoClock.getAsLong() - startNanos);
         }
 
         void reject() {

@@ -8,6 +8,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.RequestMemoryBudget;
@@ -17,7 +18,6 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Counter;
-import java.security.SecureRandom;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -25,7 +25,6 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -49,9 +48,7 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     private record RegionRequest(RegionId region, ClientRequestId id) {}
 
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("transactions").factory());
+    private final ScheduledExecutorService thread;
 
     // Separate, because a transaction that exceeds its budget is admitted only while that is
     // unused.
@@ -63,7 +60,7 @@ public final class TransactionCoordinator implements AutoCloseable {
     private final Set<UUID> attempts = ConcurrentHashMap.newKeySet();
     private final Map<RegionRequest, CompletableFuture<CommandResult>> outcomes =
             new ConcurrentHashMap<>();
-    private final long idPrefix = new SecureRandom().nextLong();
+    private final long idPrefix;
     private final AtomicLong lastId = new AtomicLong();
     private final Supplier<Collection<RegionPeer>> regions;
     private final Preparer preparer;
@@ -77,20 +74,27 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     /** Creates a coordinator without starting a thread. */
     public TransactionCoordinator(
+            TaskScheduler scheduler,
             StorageEngine engine,
             ReadPool readPool,
             Supplier<Collection<RegionPeer>> regions,
             Supplier<ClusterClient> client,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
+        this.thread = scheduler.newSerialExecutor("lock-waits");
         this.regions = regions;
+        this.idPrefix = scheduler.random().nextLong();
         this.metrics = metrics;
-        this.preparer = new Preparer(engine, readPool::submit, System::nanoTime, onCorruption);
+        this.preparer = new Preparer(engine, readPool::submit, scheduler::nanoTime, onCorruption);
         this.cluster = new ParticipantClient(client);
         this.recovery = new TransactionRecovery(cluster, attempts::contains, metrics);
         this.lockWaits =
                 new LockWaitQueue(
-                        thread, HeapBudget.LOCK_WAITS.bytes(), LockWaitQueue.MAX_WAIT, metrics);
+                        thread,
+                        scheduler::nanoTime,
+                        HeapBudget.LOCK_WAITS.bytes(),
+                        LockWaitQueue.MAX_WAIT,
+                        metrics);
         this.committed = attemptCounter(metrics, "committed");
         this.conflicts = attemptCounter(metrics, "conflict");
         this.failed = attemptCounter(metrics, "failed");

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
@@ -16,7 +17,7 @@ import org.junit.jupiter.api.Timeout;
 
 @Timeout(30)
 class ReadPoolTest {
-    private final ReadPool pool = new ReadPool(ReadLimits.DEFAULT);
+    private final ReadPool pool = new ReadPool(TaskScheduler.SYSTEM, ReadLimits.DEFAULT);
     private final AtomicInteger done = new AtomicInteger();
 
     @Test
@@ -93,7 +94,8 @@ class ReadPoolTest {
     void servesClientsInRoundRobinOrder() {
         List<String> order = new CopyOnWriteArrayList<>();
         CountDownLatch disk = new CountDownLatch(1);
-        try (ReadPool single = new ReadPool(new ReadLimits(1, 100, 1 << 20, 1, 1))) {
+        try (ReadPool single =
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 100, 1 << 20, 1, 1))) {
             single.submit(() -> awaitUninterruptibly(disk));
             for (String user : List.of("a", "a", "a", "b")) {
                 single.submit(CallerIdentity.user(user), 0, _ -> order.add(user));
@@ -108,7 +110,8 @@ class ReadPoolTest {
     void slowReadsThatReportNoProgressLeaveAThreadForAnotherUser() {
         CountDownLatch disk = new CountDownLatch(1);
         AtomicInteger started = new AtomicInteger();
-        try (ReadPool small = new ReadPool(new ReadLimits(4, 100, 1 << 20, 1, 1))) {
+        try (ReadPool small =
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(4, 100, 1 << 20, 1, 1))) {
             try {
                 for (int i = 0; i < 10; i++) {
                     small.submit(
@@ -135,7 +138,8 @@ class ReadPoolTest {
     @Test
     void oneUserCannotFillTheQueue() {
         CountDownLatch disk = new CountDownLatch(1);
-        try (ReadPool small = new ReadPool(new ReadLimits(1, 4, 1 << 20, 1, 1))) {
+        try (ReadPool small =
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(1, 4, 1 << 20, 1, 1))) {
             try {
                 assertThatThrownBy(
                                 () -> {
@@ -159,7 +163,8 @@ class ReadPoolTest {
     @Test
     void expensiveReadsLeaveThreadsForOtherReadsAndOtherUsers() {
         CountDownLatch disk = new CountDownLatch(1);
-        try (ReadPool small = new ReadPool(new ReadLimits(4, 100, 1 << 20, 1, 1))) {
+        try (ReadPool small =
+                new ReadPool(TaskScheduler.SYSTEM, new ReadLimits(4, 100, 1 << 20, 1, 1))) {
             try {
                 for (int i = 0; i < 10; i++) {
                     small.submit(

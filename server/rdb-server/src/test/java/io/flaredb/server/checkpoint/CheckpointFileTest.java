@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.DataCorruptionException;
 import java.io.IOException;
@@ -64,6 +65,7 @@ class CheckpointFileTest {
     }
 
     private CheckpointFile open() {
-        return new CheckpointFile(directory, () -> {}, new TimeSource(() -> 0, nanos::get));
+        return new CheckpointFile(
+                TaskScheduler.SYSTEM, directory, () -> {}, new TimeSource(() -> 0, nanos::get));
     }
 }

@@ -11,6 +11,7 @@ import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.region.CompactRequest;
 import io.flaredb.proto.region.CompactResponse;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
@@ -101,7 +102,12 @@ class StoreCompactorTest {
 
     private static Status.Code compact(StoreNode node, long clusterId, long storeId) {
         CompletableFuture<Status.Code> code = new CompletableFuture<>();
-        new StoreService(node.identity(), node.compactor(), node.recoverer(), node.banDetector())
+        new StoreService(
+                        TaskScheduler.SYSTEM,
+                        node.identity(),
+                        node.compactor(),
+                        node.recoverer(),
+                        node.banDetector())
                 .compact(
                         CompactRequest.newBuilder()
                                 .setClusterId(clusterId)

@@ -9,6 +9,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -47,6 +48,7 @@ class ChangeHistoryTest {
         engine = StorageEngine.open(dir, new StorageOptions(8 << 20, 1 << 20, 8 << 20));
         retention =
                 new HistoryRetention(
+                        TaskScheduler.SYSTEM,
                         engine.replicas().diskSpace(),
                         MAX_BYTES,
                         Duration.ofHours(1),

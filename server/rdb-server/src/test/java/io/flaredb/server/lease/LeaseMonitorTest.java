@@ -17,6 +17,7 @@ import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
@@ -284,6 +285,7 @@ class LeaseMonitorTest {
         for (int budgetBytes : new int[] {1 << 20, 10 * AttachmentIndex.KEY_OVERHEAD_BYTES}) {
             try (var monitor =
                     new LeaseMonitor(
+                            TaskScheduler.SYSTEM,
                             node.engine(),
                             lookup,
                             ServerEnvironment.DEFAULT.newMetricGroup(),
@@ -316,6 +318,7 @@ class LeaseMonitorTest {
         // This monitor follows no region, like the monitor of a follower.
         try (var monitor =
                 new LeaseMonitor(
+                        TaskScheduler.SYSTEM,
                         node.engine(),
                         new LeaseLookup(node::cluster),
                         ServerEnvironment.DEFAULT.newMetricGroup(),

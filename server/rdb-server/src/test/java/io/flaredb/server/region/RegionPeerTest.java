@@ -14,6 +14,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.history.HistoryRetention;
@@ -58,6 +59,7 @@ class RegionPeerTest {
                         new ProposalLimiter(Runnable::run),
                         new ElapsedClock(TimeSource.SYSTEM),
                         new HistoryRetention(
+                                TaskScheduler.SYSTEM,
                                 engine.replicas().diskSpace(),
                                 1,
                                 Duration.ofHours(1),

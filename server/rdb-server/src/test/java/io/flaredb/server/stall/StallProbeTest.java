@@ -2,6 +2,7 @@ package io.flaredb.server.stall;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.admission.ReadPool;
 import java.util.ArrayDeque;
@@ -47,7 +48,9 @@ class StallProbeTest {
     @Test
     void readPoolIsStalledOnlyIfReadsWaitForBlockedThreads() {
         CompletableFuture<Void> release = new CompletableFuture<>();
-        try (ReadPool pool = new ReadPool(new ReadLimits(1, 10, 1 << 20, 1 << 20, 1 << 20))) {
+        try (ReadPool pool =
+                new ReadPool(
+                        TaskScheduler.SYSTEM, new ReadLimits(1, 10, 1 << 20, 1 << 20, 1 << 20))) {
             try {
                 StallProbe probe = StallProbe.ofReadPool(pool::backlogPosition);
                 pool.submit(release::join);

@@ -65,7 +65,11 @@ class LockWaitQueueTest {
 
     private LockWaitQueue queue(long maxBytes, Duration maxWait) {
         return new LockWaitQueue(
-                thread, maxBytes, maxWait, new MetricGroup(new SimpleMeterRegistry()));
+                thread,
+                System::nanoTime,
+                maxBytes,
+                maxWait,
+                new MetricGroup(new SimpleMeterRegistry()));
     }
 
     private CompletableFuture<Boolean> put(LockWaitQueue queue) {

@@ -8,6 +8,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -55,9 +56,10 @@ class TransactionCoordinatorTest {
     @Test
     void hedgedRequestJoinsTheAttemptOnlyWhileItRuns(@TempDir Path dataDir) {
         try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
-                ReadPool reads = new ReadPool(ReadLimits.DEFAULT);
+                ReadPool reads = new ReadPool(TaskScheduler.SYSTEM, ReadLimits.DEFAULT);
                 TransactionCoordinator coordinator =
                         new TransactionCoordinator(
+                                TaskScheduler.SYSTEM,
                                 node.engine(),
                                 reads,
                                 node::regions,

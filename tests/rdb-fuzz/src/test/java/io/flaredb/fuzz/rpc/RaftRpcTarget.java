@@ -19,8 +19,8 @@ import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.StateMachine;
-import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.raft.group.RaftHost;
+import io.flaredb.raft.group.JRaftGroup;
+import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.rpc.RpcServer;
@@ -270,10 +270,10 @@ public final class RaftRpcTarget extends RpcTarget {
     private static final class Follower implements StateMachine<Entry> {
         final StorageEngine engine;
         final RaftLog log;
-        final RaftHost host;
+        final JRaftHost host;
         final RpcServer server;
         final AtomicInteger applied = new AtomicInteger();
-        @Nullable RaftGroup<Entry> group;
+        @Nullable JRaftGroup<Entry> group;
 
         Follower(Path dataDirectory) {
             engine = StorageEngine.open(dataDirectory, STORAGE);
@@ -282,7 +282,7 @@ public final class RaftRpcTarget extends RpcTarget {
                     new RaftOptions(
                             CLUSTER_ID, 1, RaftTiming.of(RaftTiming.MAX_TIMEOUT), Long.MAX_VALUE);
             host =
-                    RaftHost.open(
+                    JRaftHost.open(
                             engine,
                             options,
                             store -> null,

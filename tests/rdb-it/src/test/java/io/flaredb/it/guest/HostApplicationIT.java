@@ -61,7 +61,7 @@ class HostApplicationIT {
     @ParameterizedTest
     @EnumSource
     void hostKeepsItsOwnJRaft(ClassPathOrder order) throws IOException {
-        ProcessResult host = run("-cp", withHostLibraries(order), source("JRaftHost"));
+        ProcessResult host = run("-cp", withHostLibraries(order), source("OwnJRaftHost"));
 
         assertThat(host.stdout())
                 .contains("read value")

@@ -7,8 +7,8 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
-import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.raft.group.RaftHost;
+import io.flaredb.raft.group.JRaftGroup;
+import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -56,8 +56,8 @@ final class BareRaftNode {
                 Pattern.compile(",").splitAsStream(arguments[2]).map(HostAndPort::parse).toList();
 
         StorageEngine engine = StorageEngine.open(directory, StorageOptions.defaults());
-        RaftHost host =
-                RaftHost.open(
+        JRaftHost host =
+                JRaftHost.open(
                         engine,
                         RaftOptions.defaults(CLUSTER, self),
                         store -> addresses.get(Math.toIntExact(store - 1)),
@@ -74,7 +74,7 @@ final class BareRaftNode {
                 LongStream.rangeClosed(1, addresses.size())
                         .mapToObj(store -> new RaftPeer(store, store))
                         .toList();
-        RaftGroup<Long> group =
+        JRaftGroup<Long> group =
                 host.start(
                         REGION,
                         self,
@@ -91,7 +91,7 @@ final class BareRaftNode {
         }
     }
 
-    private static void awaitLeadership(RaftGroup<Long> group) throws Exception {
+    private static void awaitLeadership(JRaftGroup<Long> group) throws Exception {
         CompletableFuture<Boolean> elected = new CompletableFuture<>();
         group.addListener(state -> {
             if (state.role() == GroupState.Role.LEADER) {
@@ -102,7 +102,7 @@ final class BareRaftNode {
     }
 
     /** Transfers leadership to the first node whenever this node is elected. Never returns. */
-    private static void keepTransferringLeadershipTo(RaftPeer first, RaftGroup<Long> group) {
+    private static void keepTransferringLeadershipTo(RaftPeer first, JRaftGroup<Long> group) {
         while (true) {
             LockSupport.parkNanos(Duration.ofMillis(200).toNanos());
             if (group.state().role() == GroupState.Role.LEADER) {

@@ -2,6 +2,7 @@ package io.flaredb.compare.raft;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.compare.load.ComparedTarget;
+import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.group.RaftGroup;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -11,9 +12,9 @@ import java.util.concurrent.CompletableFuture;
  * performs only a ReadIndex. Keys are ignored.
  */
 final class ProposalTarget extends ComparedTarget {
-    private final RaftGroup<Long> group;
+    private final JRaftGroup<Long> group;
 
-    ProposalTarget(RaftGroup<Long> group) {
+    ProposalTarget(JRaftGroup<Long> group) {
         super("bare-raft");
         this.group = group;
     }

@@ -2,6 +2,7 @@ package io.flaredb.compare.micro;
 
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.pd.tso.TimestampOracle;
+import io.flaredb.rpc.TaskScheduler;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.openjdk.jmh.annotations.Benchmark;
@@ -46,7 +47,12 @@ public class TimestampBench {
                     }
                 };
         // Use a large window, because this benchmark allocates faster than the clock advances.
-        oracle = TimestampOracle.start(memory, System::currentTimeMillis, Duration.ofHours(1));
+        oracle =
+                TimestampOracle.start(
+                        TaskScheduler.SYSTEM,
+                        memory,
+                        System::currentTimeMillis,
+                        Duration.ofHours(1));
     }
 
     /** Stops the oracle's background thread. */

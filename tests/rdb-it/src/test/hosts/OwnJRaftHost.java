@@ -5,7 +5,7 @@ import io.flaredb.client.FlareDb;
 import java.nio.file.Path;
 
 /** An application with its own copy of JRaft, which must keep its default services and settings. */
-public class JRaftHost {
+public class OwnJRaftHost {
     public static void main(String[] args) {
         try (FlareDb db = FlareDb.openEmbedded(Path.of(args[0]))) {
             db.raw().put(Bytes.utf8("key"), Bytes.utf8("value"));

@@ -1,0 +1,55 @@
+package io.flaredb.rpc;
+
+import java.security.SecureRandom;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.random.RandomGenerator;
+
+/** The {@link TaskScheduler} of a real process. */
+final class SystemScheduler implements TaskScheduler {
+    private final RandomGenerator random = new SecureRandom();
+
+    @Override
+    public long nanoTime() {
+        return System.nanoTime();
+    }
+
+    @Override
+    public RandomGenerator random() {
+        return random;
+    }
+
+    @Override
+    public ScheduledExecutorService newSerialExecutor(String name) {
+        var executor =
+                new ScheduledThreadPoolExecutor(
+                        1, Thread.ofPlatform().daemon().name(name).factory());
+        executor.setRemoveOnCancelPolicy(true);
+        return executor;
+    }
+
+    @Override
+    public ThreadPoolExecutor newPool(String name, int threads, int maxQueued) {
+        return new ThreadPoolExecutor(
+                threads,
+                threads,
+                0,
+                TimeUnit.SECONDS,
+                new ArrayBlockingQueue<>(maxQueued),
+                Thread.ofPlatform().daemon().name(name + "-", 0).factory());
+    }
+
+    @Override
+    public Executor virtualThreads(String name) {
+        return task -> Thread.ofVirtual().name(name).start(task);
+    }
+
+    @Override
+    public Executor platformThreads(String name) {
+        return task -> Thread.ofPlatform().daemon().name(name).start(task);
+    }
+}

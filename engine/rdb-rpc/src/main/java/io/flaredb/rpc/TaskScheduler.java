@@ -1,0 +1,34 @@
+package io.flaredb.rpc;
+
+import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.random.RandomGenerator;
+
+/**
+ * The source of a server's threads, timers and randomness. The simulation replaces it with one
+ * seeded thread in virtual time. All threads are daemon threads. Thread-safe.
+ */
+public interface TaskScheduler {
+    /** Real threads, the system's monotonic clock, and secure random numbers. */
+    TaskScheduler SYSTEM = new SystemScheduler();
+
+    /** Returns the monotonic time that the timers follow, like {@link System#nanoTime}. */
+    long nanoTime();
+
+    RandomGenerator random();
+
+    /** Creates an executor with one thread, which starts with the first task. */
+    ScheduledExecutorService newSerialExecutor(String name);
+
+    /** Creates a pool that rejects a task if {@code maxQueued} tasks are waiting. */
+    ThreadPoolExecutor newPool(String name, int threads, int maxQueued);
+
+    /**
+     * Returns an executor that starts a virtual thread per task. The caller bounds their number.
+     */
+    Executor virtualThreads(String name);
+
+    /** Like {@link #virtualThreads}, for long native calls, which would pin a carrier thread. */
+    Executor platformThreads(String name);
+}
