@@ -17,6 +17,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.ReplicaView;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -86,7 +87,9 @@ final class EmbeddedKvSender implements KvSender {
     private RegionRef regionOf(Bytes key) {
         fatal.check();
         try {
-            return RegionRef.of(node.regionOf(key).descriptorContaining(key));
+            ReplicaView view = node.regionOf(key).view();
+            view.checkContains(key); // a split may have followed the lookup
+            return RegionRef.of(view.descriptor());
         } catch (RegionException e) {
             throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error()));
         }

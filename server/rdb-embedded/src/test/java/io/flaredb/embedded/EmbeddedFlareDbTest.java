@@ -16,7 +16,7 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
-import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -212,7 +212,7 @@ class EmbeddedFlareDbTest {
                 StorageEngine.open(dir.resolve("store"), LocalCluster.DEFAULTS.storage())) {
             store.regions()
                     .forEach((id, stored) -> {
-                        Region region = RegionPeer.parse(id, stored);
+                        Region region = RegionDescriptors.parse(id, stored);
                         if (start.equals(Bytes.wrap(region.getStartKey().toByteArray()))) {
                             store.removeRegion(id);
                         }

@@ -122,7 +122,7 @@ final class ReadinessCheck {
                     || catchUp.isCompletedExceptionally()
                     || progress.term != state.term()) {
                 progress.term = state.term();
-                progress.catchUp = region.awaitCatchUp();
+                progress.catchUp = region.group().catchUp();
             }
         }
         return false;

@@ -42,6 +42,7 @@ import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RangeChangeCoordinator;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -485,10 +486,10 @@ public final class StoreNode implements AutoCloseable {
         return engine.regions().entrySet().stream()
                 .filter(stored -> !engine.replicas().isBeingDestroyed(stored.getKey()))
                 .map(stored ->
-                        RegionPeer.withBounds(
-                                RegionPeer.parse(stored.getKey(), stored.getValue()),
+                        RegionDescriptors.withBounds(
+                                RegionDescriptors.parse(stored.getKey(), stored.getValue()),
                                 engine.applyState(stored.getKey()).bounds()))
-                .filter(region -> RegionPeer.peerOn(region, identity.storeId()) != null)
+                .filter(region -> RegionDescriptors.peerOn(region, identity.storeId()) != null)
                 .toList();
     }
 
@@ -586,7 +587,7 @@ public final class StoreNode implements AutoCloseable {
                     return null;
                 }
                 Region descriptor = region.descriptor(); // a split may have followed the lookup
-                return RegionPeer.rangeOf(descriptor).contains(key) ? descriptor : null;
+                return RegionDescriptors.rangeOf(descriptor).contains(key) ? descriptor : null;
             }
 
             @Override

@@ -33,6 +33,7 @@ import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RangeChangeCoordinator;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaFlusher;
 import io.flaredb.server.region.ReplicaReconciler;
@@ -115,8 +116,8 @@ record StoreRuntime(
                         self.clusterId(),
                         self.storeId(),
                         region ->
-                                engine.approximateSizesBytes(List.of(RegionPeer.rangeOf(region)))[
-                                        0]);
+                                engine.approximateSizesBytes(
+                                                List.of(RegionDescriptors.rangeOf(region)))[0]);
         ConfChangeCoordinator confChanges =
                 new ConfChangeCoordinator(
                         storeAdmin,

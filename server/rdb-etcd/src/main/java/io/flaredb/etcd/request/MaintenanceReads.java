@@ -98,9 +98,9 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     /** One full disk is no reason for an alarm if the other replicas can continue. */
     private boolean isOutOfSpace(RegionPeer region) {
         return region.isLeader()
-                && (region.lacksQuorumWithDiskSpace()
+                && (region.space().lacksQuorumWithDiskSpace()
                         || (engine.replicas().diskSpace().isLow()
-                                && region.successorsWithDiskSpace().isEmpty()));
+                                && region.space().successorsWithDiskSpace().isEmpty()));
     }
 
     /** Adds up the checksums of entries, so the total does not depend on where pages end. */

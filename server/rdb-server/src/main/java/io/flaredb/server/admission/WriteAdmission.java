@@ -9,6 +9,7 @@ import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionProposer;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
@@ -71,14 +72,20 @@ public final class WriteAdmission {
         if (reserved == null) {
             throw RegionErrors.serverIsBusy();
         }
-        RegionPeer.ProposalGate gate =
+        RegionProposer.ProposalGate gate =
                 sizeBytes < CongestionWindow.MIN_REQUEST_BYTES || command.isRenewal()
                         ? Supplier::get
                         : proposal ->
                                 throttle.submit(
                                         region.descriptor(), sizeBytes, remaining, proposal);
-        return region.propose(
-                command, epochVersion, executor, gate, () -> reserved.release(sizeBytes), toResult);
+        return region.proposer()
+                .propose(
+                        command,
+                        epochVersion,
+                        executor,
+                        gate,
+                        () -> reserved.release(sizeBytes),
+                        toResult);
     }
 
     private static boolean isAllowedDuringRestore(RaftCommand.ClientCommand command) {
@@ -93,7 +100,7 @@ public final class WriteAdmission {
     private void checkDiskSpace(RegionPeer region, RaftCommand command, int sizeBytes) {
         DiskSpaceMonitor space = engine.replicas().diskSpace();
         if (command.addsData()) {
-            region.checkSpaceForData();
+            region.space().checkSpaceForData();
         } else if (!space.isLow()) {
             engine.replicas().checkWritable();
         } else if (!space.tryUseReserve(budget.reservedBytes() + sizeBytes)) {

@@ -122,7 +122,7 @@ final class DeadlineTracker implements AutoCloseable {
 
     private void propose(List<Bytes> due, long nowMillis) {
         RaftCommand command = source.expire(region, due);
-        if (!region.hasSpaceFor(command)) {
+        if (!region.space().hasSpaceFor(command)) {
             startOver();
             return;
         }

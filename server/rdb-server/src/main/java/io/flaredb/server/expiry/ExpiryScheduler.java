@@ -254,7 +254,7 @@ public final class ExpiryScheduler implements AutoCloseable {
     }
 
     private CompletableFuture<?> tick(RegionPeer region) {
-        if (region.hasSpaceFor(TICK)) {
+        if (region.space().hasSpaceFor(TICK)) {
             return region.propose(TICK);
         }
         region.clock().recordOutageSince(loggedMillis(region)); // renewals do not fit either

@@ -49,7 +49,7 @@ final class FullDiskHandler {
     }
 
     private void startTransfer(RegionPeer region) {
-        List<RaftPeer> successors = region.successorsWithDiskSpace();
+        List<RaftPeer> successors = region.space().successorsWithDiskSpace();
         if (successors.isEmpty()) {
             return;
         }

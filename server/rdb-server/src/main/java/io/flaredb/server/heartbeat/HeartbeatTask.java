@@ -323,7 +323,7 @@ public final class HeartbeatTask implements Runnable {
      */
     private List<Region> changedRegions() {
         return regions.all().stream()
-                .filter(region -> !region.isMembershipAssumed())
+                .filter(region -> !region.metadata().isMembershipAssumed())
                 .map(RegionPeer::descriptor)
                 .filter(region ->
                         region.getEpoch().getVersion()
@@ -481,7 +481,8 @@ public final class HeartbeatTask implements Runnable {
         if (fromPd != null
                 && fromPd.getEpoch().equals(reported.getEpoch())
                 && !fromPd.equals(reported)) {
-            region.assumeMembership(reported); // forces a descriptor update with the next epoch
+            region.metadata()
+                    .assumeMembership(reported); // forces a descriptor update with the next epoch
         }
     }
 
@@ -501,7 +502,7 @@ public final class HeartbeatTask implements Runnable {
         int order = RegionEpochs.comparePeers(fromPd, peer.descriptor());
         if (fromPd.getPeersList().contains(peer.self())) {
             if (order > 0) {
-                peer.setPdDescriptor(fromPd);
+                peer.metadata().setPdDescriptor(fromPd);
             }
         } else if (order >= 0 && verifying.add(peer.id())) {
             // The versions are equal if the peer was removed while it was receiving a snapshot.

@@ -3,7 +3,7 @@ package io.flaredb.server.heartbeat;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.TimeSource;
-import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.RangeEstimator.Estimate;
@@ -78,7 +78,7 @@ final class RegionSizeTracker {
         }
         List<Region> regions =
                 led.stream().sorted(Comparator.comparingLong(this::measuredNanos)).toList();
-        List<KeyRange> ranges = regions.stream().map(RegionPeer::rangeOf).toList();
+        List<KeyRange> ranges = regions.stream().map(RegionDescriptors::rangeOf).toList();
         long[] storedBytes =
                 isSmall(maxSizeBytes)
                         ? engine.approximateSizesBytes(ranges)
@@ -130,7 +130,7 @@ final class RegionSizeTracker {
     private @Nullable Estimate measure(Region region, long maxSizeBytes) {
         try {
             return engine.rangeEstimator()
-                    .estimate(RegionPeer.rangeOf(region), scanLimitBytes(maxSizeBytes));
+                    .estimate(RegionDescriptors.rangeOf(region), scanLimitBytes(maxSizeBytes));
         } catch (StorageException e) {
             log.debug("cannot measure region {}", region.getId(), e);
             return null;

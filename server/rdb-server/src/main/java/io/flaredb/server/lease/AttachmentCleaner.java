@@ -377,7 +377,7 @@ final class AttachmentCleaner {
                 bytes += attachments.get(next).key().size();
             }
             RaftCommand command = new RaftCommand.ExpireAttached(attachments.subList(first, next));
-            if (!region.hasSpaceFor(command)) {
+            if (!region.space().hasSpaceFor(command)) {
                 throw RegionErrors.storeNotWritable(
                         "disk full, and the space reserved for deletes is exhausted");
             }

@@ -255,7 +255,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
     @CanIgnoreReturnValue
     private RegionPeer firstRegion(RegionContext target) {
         RegionPeer region = router.leader(target);
-        region.checkContains(Bytes.EMPTY);
+        region.view().checkContains(Bytes.EMPTY);
         return region;
     }
 

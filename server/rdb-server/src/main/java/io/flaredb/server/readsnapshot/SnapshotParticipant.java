@@ -8,7 +8,6 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
-import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
@@ -17,6 +16,7 @@ import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.region.ReplicaView;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Timer;
 import java.util.Collection;
@@ -120,8 +120,9 @@ public final class SnapshotParticipant implements AutoCloseable {
                 request.getStep() == Step.STEP_PROBE
                         ? router.replica(target)
                         : router.leader(target);
-        Region descriptor = region.descriptorContaining(Bytes.wrap(request.getKey().toByteArray()));
-        var response = SnapshotStepResponse.newBuilder().setEndKey(descriptor.getEndKey());
+        ReplicaView view = region.view();
+        view.checkContains(Bytes.wrap(request.getKey().toByteArray()));
+        var response = SnapshotStepResponse.newBuilder().setEndKey(view.descriptor().getEndKey());
         CompletableFuture<?> done =
                 switch (request.getStep()) {
                     case STEP_PREPARE -> prepare(region, request).thenAccept(response::setHoldId);
@@ -150,8 +151,10 @@ public final class SnapshotParticipant implements AutoCloseable {
     private CompletableFuture<Long> prepare(RegionPeer region, SnapshotStepRequest request) {
         region.checkNotRestoring();
         LeaderTenure tenure = region.requireTenure();
-        region.checkEpoch(
-                request.getContext().getRegionEpoch()); // the response has the tenure's range
+        region.view()
+                .checkEpoch(
+                        request.getContext()
+                                .getRegionEpoch()); // the response has the tenure's range
         WriteHold hold =
                 holds.compute(
                         region,
@@ -230,7 +233,7 @@ public final class SnapshotParticipant implements AutoCloseable {
     }
 
     private static CompletableFuture<?> propose(RegionPeer region, RaftCommand command) {
-        if (!region.hasSpaceFor(command)) {
+        if (!region.space().hasSpaceFor(command)) {
             throw RegionErrors.serverIsBusy(
                     RegionErrors.DISK_FULL_BACKOFF,
                     "disk full, and the reserved space is exhausted");

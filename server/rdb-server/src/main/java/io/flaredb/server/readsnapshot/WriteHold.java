@@ -85,7 +85,12 @@ final class WriteHold {
             scheduleTimeout(timeoutNanos);
             state = State.HOLDING;
             startNanos = extendedNanos;
-            var _ = tenure.peer().barrier().close().thenRun(() -> drained.complete(null));
+            var _ =
+                    tenure.peer()
+                            .proposer()
+                            .barrier()
+                            .close()
+                            .thenRun(() -> drained.complete(null));
         }
         check(State.HOLDING);
         return drained;
@@ -125,7 +130,7 @@ final class WriteHold {
             state = State.INTERRUPTED;
         } else if (state == State.HOLDING) {
             state = outcome;
-            tenure.peer().barrier().open(scheduler);
+            tenure.peer().proposer().barrier().open(scheduler);
             pauses.record(System.nanoTime() - startNanos, TimeUnit.NANOSECONDS);
             drained.completeExceptionally(interrupted(tenure.peer()));
         }

@@ -20,6 +20,7 @@ import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
@@ -93,7 +94,7 @@ public final class RegionRecoverer {
         frozenSourceOf(applied).ifPresent(source -> state.setMergeSource(source.descriptor()));
         RaftPeer leader = replica.state().leader();
         if (leader != null) {
-            state.setLeader(PeerRegistry.protoPeer(leader));
+            state.setLeader(RegionDescriptors.protoPeer(leader));
         }
         return state.build();
     }
@@ -108,7 +109,7 @@ public final class RegionRecoverer {
     }
 
     private static List<Peer> toProto(List<RaftPeer> peers) {
-        return peers.stream().map(PeerRegistry::protoPeer).toList();
+        return peers.stream().map(RegionDescriptors::protoPeer).toList();
     }
 
     /**
@@ -189,10 +190,10 @@ public final class RegionRecoverer {
             commands.add(new RaftCommand.RenewVersions(keys));
         }
         // The surviving log may lack a range change that PD has seen.
-        commands.add(new RaftCommand.ChangeRange(RegionPeer.boundsOf(recovery.getRegion())));
+        commands.add(new RaftCommand.ChangeRange(RegionDescriptors.boundsOf(recovery.getRegion())));
         commands.add(new RaftCommand.ExpireAllSessions(clock.currentTimeMillis()));
         editor.forceSingleVoter(
-                PeerRegistry.raftPeer(recovery.getRegion().getPeers(0)),
+                RegionDescriptors.raftPeer(recovery.getRegion().getPeers(0)),
                 recovery.getTerm(),
                 commands.stream().map(RaftCommandCodec::encode).toList());
     }
@@ -253,7 +254,8 @@ public final class RegionRecoverer {
         for (RegionPeer other : regions.all()) {
             if (other.id().value() != planned.getId()
                     && RegionEpochs.compareRanges(other.descriptor(), planned) < 0
-                    && RegionPeer.rangeOf(planned).contains(other.range().startInclusive())) {
+                    && RegionDescriptors.rangeOf(planned)
+                            .contains(other.range().startInclusive())) {
                 regions.removeMerged(other);
             }
         }

@@ -113,17 +113,17 @@ public final class ConfChangeCoordinator {
                             .formatted(Long.toUnsignedString(to.getStoreId()), region.id()),
                     null);
         }
-        transfer(region, () -> region.group().transferLeadership(PeerRegistry.raftPeer(to)));
+        transfer(region, () -> region.group().transferLeadership(RegionDescriptors.raftPeer(to)));
         return to;
     }
 
     /** Runs a transfer with proposals paused, after a bounded wait for those in flight. */
     private void transfer(RegionPeer region, Supplier<CompletableFuture<Void>> startTransfer) {
         try {
-            region.pauseProposals(PROPOSAL_DRAIN_TIMEOUT);
+            region.proposer().pauseProposals(PROPOSAL_DRAIN_TIMEOUT);
             await(region, startTransfer.get(), electionTimeout.plus(TRANSFER_MARGIN));
         } finally {
-            region.resumeProposals();
+            region.proposer().resumeProposals();
         }
     }
 
@@ -143,7 +143,7 @@ public final class ConfChangeCoordinator {
                 region,
                 () -> {
                     Region before = upToDateDescriptor(region);
-                    if (RegionPeer.peerOn(before, storeId) != null) {
+                    if (RegionDescriptors.peerOn(before, storeId) != null) {
                         return before;
                     }
                     return add(
@@ -202,12 +202,13 @@ public final class ConfChangeCoordinator {
     static Region upToDateDescriptor(RegionPeer region) {
         List<Peer> voters =
                 callGroup(region, () -> region.group().voters()).stream()
-                        .map(PeerRegistry::protoPeer)
+                        .map(RegionDescriptors::protoPeer)
                         .toList();
         CompletableFuture<Region> synced =
-                region.awaitDescriptor(descriptor ->
-                        hasSamePeers(voters, descriptor.getPeersList())
-                                && !region.isMembershipAssumed());
+                region.metadata()
+                        .awaitDescriptor(descriptor ->
+                                hasSamePeers(voters, descriptor.getPeersList())
+                                        && !region.metadata().isMembershipAssumed());
         syncDescriptor(region);
         try {
             return synced.get(DESCRIPTOR_LAG_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
@@ -237,7 +238,8 @@ public final class ConfChangeCoordinator {
             try {
                 checkNotMerging(region);
                 region.checkEpochVersion(before.getEpoch().getVersion());
-                awaitConfChange(region, region.group().addPeer(PeerRegistry.raftPeer(joining)));
+                awaitConfChange(
+                        region, region.group().addPeer(RegionDescriptors.raftPeer(joining)));
                 return;
             } catch (ChangeFailedException e) {
                 if (!isNotCaughtUp(e)) {
@@ -290,7 +292,7 @@ public final class ConfChangeCoordinator {
                 region,
                 () -> {
                     Region before = upToDateDescriptor(region);
-                    Peer removed = RegionPeer.peerOn(before, storeId);
+                    Peer removed = RegionDescriptors.peerOn(before, storeId);
                     if (removed == null) {
                         return before;
                     }
@@ -329,7 +331,7 @@ public final class ConfChangeCoordinator {
         }
         boolean isAlive = isAlive(region, removed);
         checkNotMerging(region);
-        awaitConfChange(region, region.group().removePeer(PeerRegistry.raftPeer(removed)));
+        awaitConfChange(region, region.group().removePeer(RegionDescriptors.raftPeer(removed)));
         Region after =
                 awaitDescriptorUpdate(
                         region, descriptor -> !descriptor.getPeersList().contains(removed));
@@ -350,7 +352,7 @@ public final class ConfChangeCoordinator {
         List<Peer> unresponsive =
                 before.getPeersList().stream()
                         .filter(peer -> !peer.equals(removed))
-                        .filter(peer -> !alive.contains(PeerRegistry.raftPeer(peer)))
+                        .filter(peer -> !alive.contains(RegionDescriptors.raftPeer(peer)))
                         .toList();
         int remaining = before.getPeersCount() - 1;
         if (remaining - unresponsive.size() <= remaining / 2) {
@@ -373,7 +375,7 @@ public final class ConfChangeCoordinator {
     }
 
     private static boolean isAlive(RegionPeer region, Peer peer) {
-        return aliveVoters(region).contains(PeerRegistry.raftPeer(peer));
+        return aliveVoters(region).contains(RegionDescriptors.raftPeer(peer));
     }
 
     private static <T> T callGroup(RegionPeer region, Supplier<T> call) {
@@ -444,7 +446,7 @@ public final class ConfChangeCoordinator {
                         return descriptor;
                     }
                     if (replace.hasAdd()
-                            && RegionPeer.peerOn(descriptor, replace.getAdd().getStoreId())
+                            && RegionDescriptors.peerOn(descriptor, replace.getAdd().getStoreId())
                                     == null) {
                         descriptor = add(region, descriptor, replace.getAdd());
                     }
@@ -459,7 +461,7 @@ public final class ConfChangeCoordinator {
     /** The placement driver's metadata may be wrong, so the leader checks the redundancy itself. */
     private static void checkDispensable(RegionPeer region, Peer peer, int replicas) {
         List<io.flaredb.raft.RaftPeer> alive = aliveVoters(region);
-        if (alive.contains(PeerRegistry.raftPeer(peer))
+        if (alive.contains(RegionDescriptors.raftPeer(peer))
                 && (replicas == 0 || alive.size() <= replicas)) {
             throw new ChangeRejectedException(
                     "not removing the replica of region %s on store %s because it is responding and too few other replicas are"
@@ -478,9 +480,12 @@ public final class ConfChangeCoordinator {
             return;
         }
         List<Peer> members =
-                region.group().members().voters().stream().map(PeerRegistry::protoPeer).toList();
+                region.group().members().voters().stream()
+                        .map(RegionDescriptors::protoPeer)
+                        .toList();
         boolean synced =
-                hasSamePeers(members, descriptor.getPeersList()) && !region.isMembershipAssumed();
+                hasSamePeers(members, descriptor.getPeersList())
+                        && !region.metadata().isMembershipAssumed();
         // A descriptor without the leader would make the leader delete its replica.
         if (!members.contains(region.self()) || synced) {
             return;
@@ -500,7 +505,7 @@ public final class ConfChangeCoordinator {
     }
 
     private static Region awaitDescriptorUpdate(RegionPeer region, Predicate<Region> condition) {
-        CompletableFuture<Region> synced = region.awaitDescriptor(condition);
+        CompletableFuture<Region> synced = region.metadata().awaitDescriptor(condition);
         syncDescriptor(region);
         return await(region, synced, DESCRIPTOR_UPDATE_TIMEOUT);
     }
@@ -542,7 +547,7 @@ public final class ConfChangeCoordinator {
     }
 
     private static Peer requirePeer(Region region, long storeId) {
-        Peer peer = RegionPeer.peerOn(region, storeId);
+        Peer peer = RegionDescriptors.peerOn(region, storeId);
         if (peer == null) {
             throw new IllegalArgumentException(
                     "region %s has no replica on store %s"

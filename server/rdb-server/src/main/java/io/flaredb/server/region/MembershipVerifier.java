@@ -93,17 +93,21 @@ public final class MembershipVerifier {
         if (replica.isLeader()) {
             addLeaderView(replica, view);
         }
-        replica.committedVoters().forEach(voter -> view.addVoters(PeerRegistry.protoPeer(voter)));
+        replica.committedVoters()
+                .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
         return view.setRegion(replica.descriptor()).build();
     }
 
     private static void addLeaderView(RegionPeer leader, GetMembershipResponse.Builder view) {
         try {
-            leader.awaitCatchUp()
+            leader.group()
+                    .catchUp()
                     .copy()
                     .orTimeout(LEADER_CONFIRMATION_SECONDS, TimeUnit.SECONDS)
                     .join();
-            leader.group().voters().forEach(voter -> view.addVoters(PeerRegistry.protoPeer(voter)));
+            leader.group()
+                    .voters()
+                    .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
             view.setConfirmedLeader(true);
         } catch (CompletionException | RaftFailure e) {
             log.debug("region {}: leadership was not confirmed", leader.id(), e);
@@ -185,7 +189,7 @@ public final class MembershipVerifier {
     private static boolean supersedes(Region other, RegionPeer replica) {
         return other.getId() != replica.id().value()
                 && RegionEpochs.compareRanges(other, replica.descriptor()) > 0
-                && RegionPeer.rangeOf(other).contains(replica.range().startInclusive());
+                && RegionDescriptors.rangeOf(other).contains(replica.range().startInclusive());
     }
 
     /**
@@ -228,7 +232,7 @@ public final class MembershipVerifier {
         Queue<Long> stores = new ArrayDeque<>();
         enqueue(replica.descriptor().getPeersList(), seen, stores);
         enqueue(
-                replica.committedVoters().stream().map(PeerRegistry::protoPeer).toList(),
+                replica.committedVoters().stream().map(RegionDescriptors::protoPeer).toList(),
                 seen,
                 stores);
         boolean allGone = !stores.isEmpty();

@@ -99,7 +99,7 @@ record MergeCoordinator(StorageEngine engine, PeerRegistry regions, ReplicaFlush
             throw notOnSameStores(target.region(), source.id());
         }
         source.checkNotRestoring();
-        if (source.mergePhase() != MergePhase.NONE || source.isMembershipAssumed()) {
+        if (source.mergePhase() != MergePhase.NONE || source.metadata().isMembershipAssumed()) {
             throw RegionErrors.serverIsBusy();
         }
     }

@@ -91,7 +91,9 @@ public final class PeerRegistry {
         private static final long LEADER_CONTACT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
 
         long pendingBytes(long nowNanos) {
-            boolean needsSnapshot = peer.isMembershipAssumed() && peer.snapshotInstallCount() == 0;
+            boolean needsSnapshot =
+                    peer.metadata().isMembershipAssumed()
+                            && peer.metadata().snapshotInstallCount() == 0;
             boolean isRecent = nowNanos - sinceNanos < LEADER_CONTACT_TIMEOUT_NANOS;
             return needsSnapshot && (isRecent || peer.state().leader() != null) ? bytes : 0;
         }
@@ -130,8 +132,8 @@ public final class PeerRegistry {
         // All replicas are registered first, because a replayed split or merge involves two.
         Map.copyOf(engine.regions())
                 .forEach((id, stored) -> {
-                    Region descriptor = RegionPeer.parse(id, stored);
-                    Peer self = RegionPeer.peerOn(descriptor, storeId);
+                    Region descriptor = RegionDescriptors.parse(id, stored);
+                    Peer self = RegionDescriptors.peerOn(descriptor, storeId);
                     if (isUnflushedChild(id, descriptor)) {
                         engine.replicas().discard(id); // the parent replays the split
                     } else if (self == null
@@ -140,7 +142,7 @@ public final class PeerRegistry {
                         destroyData(peer(descriptor, Peer.getDefaultInstance()));
                     } else {
                         RegionPeer stopped = peer(descriptor, self);
-                        stopped.publishBounds();
+                        stopped.metadata().publishBounds();
                         peers.put(id, stopped);
                     }
                 });
@@ -156,7 +158,14 @@ public final class PeerRegistry {
     }
 
     private RegionPeer peer(Region descriptor, Peer self) {
-        return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed, historyRetention);
+        return new RegionPeer(
+                engine,
+                descriptor,
+                self,
+                proposalLimiter,
+                elapsed,
+                historyRetention,
+                this::onChanged);
     }
 
     /** Returns the clock on which the region time of all replicas is based. */
@@ -244,7 +253,7 @@ public final class PeerRegistry {
         RegionPeer created = peer(withPeer(region, self), self);
         validate(created);
         if (!region.getPeersList().contains(self)) {
-            created.assumeMembership(region);
+            created.metadata().assumeMembership(region);
         }
         checkNoOverlap(created);
         RegionPeer existing = peers.get(created.id());
@@ -381,12 +390,12 @@ public final class PeerRegistry {
             Peer self =
                     engine.replicas().hasTombstone(id)
                             ? null
-                            : RegionPeer.peerOn(descriptor, storeId);
+                            : RegionDescriptors.peerOn(descriptor, storeId);
             new RaftLogEditor(engine, id)
                     .seed(
                             index,
                             descriptor.getPeersList().stream()
-                                    .map(PeerRegistry::raftPeer)
+                                    .map(RegionDescriptors::raftPeer)
                                     .toList());
             engine.putRegion(
                     id,
@@ -398,7 +407,7 @@ public final class PeerRegistry {
             engine.replicas().flush(id, index); // the child's log cannot restore the inherited data
             FailPoint.SPLIT_FLUSHED.reached();
             if (self == null) {
-                engine.replicas().destroy(id, RegionPeer.rangeOf(descriptor));
+                engine.replicas().destroy(id, RegionDescriptors.rangeOf(descriptor));
                 return;
             }
             RegionPeer child = peer(descriptor, self);
@@ -407,7 +416,7 @@ public final class PeerRegistry {
             synchronized (splitLock) {
                 peers.put(id, child);
             }
-            replica.publishBounds(); // before the child can accept a write
+            replica.metadata().publishBounds(); // before the child can accept a write
             runAsync("region-split", () -> startChild(child));
         }
 
@@ -467,7 +476,7 @@ public final class PeerRegistry {
             extendLog.run();
         } else if (existing != null && existing.self().equals(source)) {
             stopAndRun(existing, extendLog);
-            stored = existing.toStored(descriptor);
+            stored = existing.metadata().toStored(descriptor);
         } else {
             throw new ChangeRejectedException(
                     "this store does not have peer " + Long.toUnsignedString(source.getId()), null);
@@ -501,7 +510,7 @@ public final class PeerRegistry {
             }
             edit.run();
         } catch (RuntimeException e) {
-            start(peer(replica.toStored(replica.descriptor()), replica.self()));
+            start(peer(replica.metadata().toStored(replica.descriptor()), replica.self()));
             throw e;
         }
     }
@@ -515,12 +524,12 @@ public final class PeerRegistry {
 
     /** Validates a replica before it is stored. An invalid one would prevent every restart. */
     private void validate(RegionPeer created) {
-        created.peers(); // rejects IDs that are 0
+        created.metadata().peers(); // rejects IDs that are 0
         if (created.range().isEmpty()) {
             throw new IllegalArgumentException(
                     "region %s: start_key must be below end_key".formatted(created.id()));
         }
-        if (!created.self().equals(RegionPeer.peerOn(created.descriptor(), storeId))) {
+        if (!created.self().equals(RegionDescriptors.peerOn(created.descriptor(), storeId))) {
             throw new IllegalArgumentException(
                     "region %s has another peer on this store".formatted(created.id()));
         }
@@ -543,7 +552,7 @@ public final class PeerRegistry {
      */
     private static boolean isVoter(RegionPeer existing, Region region) {
         return !existing.isRemovalConfirmed()
-                && existing.committedVoters().contains(raftPeer(existing.self()))
+                && existing.committedVoters().contains(RegionDescriptors.raftPeer(existing.self()))
                 && RegionEpochs.comparePeers(region, existing.descriptor()) <= 0;
     }
 
@@ -580,17 +589,17 @@ public final class PeerRegistry {
     }
 
     private void start(RegionPeer peer) {
-        peer.publishBounds();
+        peer.metadata().publishBounds();
         Region region = peer.descriptor();
         RaftConfiguration initial =
                 region.getEpoch().getConfVersion() == FIRST_CONF_VERSION
-                        ? new RaftConfiguration(peer.peers())
+                        ? new RaftConfiguration(peer.metadata().peers())
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
                 new RegionStateMachine(
                         engine,
                         peer.stateMachine(),
-                        peer,
+                        peer.metadata(),
                         peer.checksums(),
                         checksumWorker,
                         peer.clock(),
@@ -599,10 +608,7 @@ public final class PeerRegistry {
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
-        peer.onStarted(
-                group,
-                () -> runAsync("region-removal", () -> onRemoved(peer)),
-                () -> onChanged(peer));
+        peer.onStarted(group);
         group.addListener(
                 new GroupListener() {
                     @Override
@@ -646,6 +652,12 @@ public final class PeerRegistry {
     }
 
     private void onChanged(RegionPeer peer) {
+        if (!peer.hasStarted()) {
+            return; // the start is reported as a change
+        }
+        if (!peer.descriptor().getPeersList().contains(peer.self())) {
+            runAsync("region-removal", () -> onRemoved(peer));
+        }
         leaders = Suppliers.memoize(this::indexLeaders);
         var _ = peer.tenure(); // ends the previous one
         onChange.accept(peer);
@@ -701,16 +713,6 @@ public final class PeerRegistry {
     public synchronized void close() {
         running = false;
         checksumWorker.close();
-    }
-
-    /** Converts a peer to its Raft identity. */
-    public static io.flaredb.raft.RaftPeer raftPeer(Peer peer) {
-        return new io.flaredb.raft.RaftPeer(peer.getStoreId(), peer.getId());
-    }
-
-    /** Converts a Raft identity to a peer. */
-    public static Peer protoPeer(io.flaredb.raft.RaftPeer peer) {
-        return Peer.newBuilder().setId(peer.peerId()).setStoreId(peer.storeId()).build();
     }
 
     private static Region withPeer(Region region, Peer peer) {

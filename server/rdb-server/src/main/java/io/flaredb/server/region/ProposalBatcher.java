@@ -51,7 +51,7 @@ final class ProposalBatcher {
     /**
      * Creates a batcher.
      *
-     * @param group proposes a log entry; must not throw
+     * @param group proposes a log entry
      * @param limiter shared by all regions of the store
      */
     ProposalBatcher(

@@ -140,7 +140,7 @@ public final class RangeChangeCoordinator implements AutoCloseable {
         if (problem != null) {
             throw new IllegalArgumentException(problem);
         }
-        parent.checkContains(key);
+        parent.view().checkContains(key);
         if (key.equals(parent.range().startInclusive())) {
             throw new IllegalArgumentException(
                     "key %s is already the start of region %s; choose a key inside a region"
@@ -160,7 +160,7 @@ public final class RangeChangeCoordinator implements AutoCloseable {
     private static void checkCanChange(RegionPeer region) {
         ConfChangeCoordinator.checkNotMerging(region);
         region.checkNotRestoring();
-        region.checkSpaceForData();
+        region.space().checkSpaceForData();
     }
 
     private static void checkKeepsNamespaceApart(Bytes boundary) {

@@ -47,7 +47,7 @@ record RangeChangeProposer(RegionPeer region, GroupState state, Region descripto
      * held.
      */
     void proposeWhenIdle(RaftCommand.RangeChange change) {
-        region.setDrainingTransactions(true);
+        region.proposer().setDrainingTransactions(true);
         for (int i = 0;
                 i < MAX_DRAINS
                         && Polling.await(
@@ -70,7 +70,8 @@ record RangeChangeProposer(RegionPeer region, GroupState state, Region descripto
     boolean propose(RaftCommand.RangeChange change) {
         try {
             ApplyResult result =
-                    region.proposeRangeChange(state, descriptor.getEpoch().getVersion(), change)
+                    region.proposer()
+                            .proposeRangeChange(state, descriptor.getEpoch().getVersion(), change)
                             .join();
             announceCommit(region);
             return result instanceof ApplyResult.Done;
@@ -104,6 +105,6 @@ record RangeChangeProposer(RegionPeer region, GroupState state, Region descripto
 
     @Override
     public void close() {
-        region.setDrainingTransactions(false);
+        region.proposer().setDrainingTransactions(false);
     }
 }

@@ -46,7 +46,7 @@ public final class RegionErrors {
     public static RegionException notLeader(RegionPeer region, @Nullable RaftPeer leader) {
         NotLeader.Builder error = NotLeader.newBuilder().setRegionId(region.id().value());
         // This replica may have just stepped down and still name itself as the leader.
-        if (leader != null && !leader.equals(PeerRegistry.raftPeer(region.self()))) {
+        if (leader != null && !leader.equals(RegionDescriptors.raftPeer(region.self()))) {
             error.setLeader(
                     io.flaredb.proto.meta.Peer.newBuilder()
                             .setId(leader.peerId())

@@ -1,122 +1,73 @@
 package io.flaredb.server.region;
 
-import com.google.protobuf.ByteString;
-import com.google.protobuf.InvalidProtocolBufferException;
-import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
-import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.restore.RestorePhase;
-import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.raft.group.ReadIndexBatcher;
 import io.flaredb.server.apply.ChecksumResults;
-import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.apply.SnapshotPins;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.server.history.ChangeHistory;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.traffic.RequestCounts;
-import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
-import io.flaredb.storage.meta.RegionBounds;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.Predicate;
-import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/**
- * This store's replica of a region. Thread-safe.
- *
- * <p>Its peer ID is fixed. Its descriptor has two sources. The range and the epoch version are
- * applied state: after a crash they go back with the data, and the log restores both. The peers and
- * {@code conf_version} are synced at once, because they decide whether the replica exists.
- */
-public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
+/** This store's replica of a region. Thread-safe. */
+public final class RegionPeer {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
     private static final Duration RESTORING_BACKOFF = Duration.ofMillis(100);
 
     private final StorageEngine engine;
     private final RegionId id;
     private final RequestCounts requestCounts = new RequestCounts();
-    private final RegionBounds initialBounds;
     private final Peer self;
     private final ChangeHistory history;
     private final KvStateMachine stateMachine;
     private final ChecksumResults checksums = new ChecksumResults();
-    private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
-    private final AtomicBoolean changing = new AtomicBoolean();
-    private final PendingProposals pendingProposals = new PendingProposals(this);
-    private final AtomicInteger initialTransfers = new AtomicInteger();
-    private final AtomicLong snapshotInstallCount = new AtomicLong();
-    private final InFlightWrites inFlightWrites = new InFlightWrites();
-    private final ProposalBatcher proposals;
-    private final ProposalBatcher renewals; // separate, so that they overtake queued writes
     private final RegionClock clock;
     private final SnapshotPins pins;
-    private final WriteBarrier barrier = new WriteBarrier();
+    private final ReplicaMetadata metadata;
+    private final RegionProposer proposer;
+    private final ReplicaSpace space;
     private final ReadIndexBatcher readIndexBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
     private final ReadIndexBatcher leaseReadBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
-    private volatile Metadata metadata;
-    private volatile boolean drainingTransactions;
-    private MergePhase publishedPhase = MergePhase.NONE; // confined to the apply thread
-
-    private final AtomicLong assumedConfVersion = new AtomicLong(-1); // see isMembershipAssumed()
-    private volatile boolean removalConfirmed; // see isRemovalConfirmed()
-    private volatile boolean removed; // the data is deleted or about to be
-    private volatile Runnable onRemoved = () -> {};
-    private volatile Runnable onDescriptorChanged = () -> {};
+    private final AtomicBoolean changing = new AtomicBoolean();
+    private final AtomicInteger initialTransfers = new AtomicInteger();
+    private volatile boolean removalConfirmed;
     private volatile @Nullable Peer joiningPeer;
-    private volatile Region pdDescriptor = Region.getDefaultInstance();
+    private volatile boolean removed; // the data is deleted or about to be
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
-
-    /** Decides when a client command is proposed. */
-    @FunctionalInterface
-    public interface ProposalGate {
-        /** Starts the proposal now or later, or fails without starting it. */
-        CompletableFuture<ApplyResult> submit(Supplier<CompletableFuture<ApplyResult>> proposal);
-    }
-
-    /** One value, so that no request sees the range of one epoch with the descriptor of another. */
-    private record Metadata(Region descriptor, RegionBounds bounds) {}
-
-    private record Waiter(Predicate<Region> condition, CompletableFuture<Region> done) {}
 
     /**
      * Creates a replica without starting it.
      *
-     * @param descriptor as stored; see {@link #toStored}
-     * @param self the peer on this store
-     * @param limiter shared by all regions of the store
-     * @param elapsed shared by all regions of the store
-     * @param historyRetention shared by all regions of the store
+     * @param descriptor as stored; see {@link ReplicaMetadata#toStored}
+     * @param onChange called when the replica has another range, merge phase or membership
      */
     RegionPeer(
             StorageEngine engine,
@@ -124,72 +75,19 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             Peer self,
             ProposalLimiter limiter,
             ElapsedClock elapsed,
-            HistoryRetention historyRetention) {
+            HistoryRetention historyRetention,
+            Consumer<RegionPeer> onChange) {
         this.engine = engine;
         this.id = new RegionId(descriptor.getId());
-        this.initialBounds = boundsOf(descriptor);
-        this.metadata = new Metadata(descriptor, initialBounds);
+        this.metadata = new ReplicaMetadata(engine, this, descriptor, onChange);
         this.self = self;
         this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
-        this.stateMachine = new KvStateMachine(engine.replicas(), id, initialBounds, history);
+        this.stateMachine =
+                new KvStateMachine(engine.replicas(), id, metadata.view().bounds(), history);
         this.clock = new RegionClock(elapsed);
         this.pins = new SnapshotPins(engine, id, clock);
-        this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
-        this.renewals = new ProposalBatcher(this::proposeToGroup, limiter.withOwnSlots());
-    }
-
-    /** Returns the key range of a region. */
-    public static KeyRange rangeOf(Region region) {
-        return new KeyRange(bytes(region.getStartKey()), bytes(region.getEndKey()));
-    }
-
-    /** Returns the key range and the epoch version of a region. */
-    public static RegionBounds boundsOf(Region region) {
-        return new RegionBounds(region.getEpoch().getVersion(), rangeOf(region));
-    }
-
-    /** Replaces the key range and the epoch version of a descriptor, unless there are no bounds. */
-    public static Region withBounds(Region region, RegionBounds bounds) {
-        return bounds.version() == 0
-                ? region
-                : region.toBuilder()
-                        .setStartKey(
-                                ByteString.copyFrom(bounds.range().startInclusive().unsafeArray()))
-                        .setEndKey(ByteString.copyFrom(bounds.range().endExclusive().unsafeArray()))
-                        .setEpoch(region.getEpoch().toBuilder().setVersion(bounds.version()))
-                        .build();
-    }
-
-    /**
-     * Returns a descriptor with the range that this replica was created with. If a crash loses all
-     * applied state, the replay must start with that range, or it would reject acknowledged writes.
-     */
-    Region toStored(Region region) {
-        return withBounds(region, initialBounds);
-    }
-
-    /** Returns a region's peer on a store, or null if there is none. */
-    public static @Nullable Peer peerOn(Region region, long storeId) {
-        for (Peer peer : region.getPeersList()) {
-            if (peer.getStoreId() == storeId) {
-                return peer;
-            }
-        }
-        return null;
-    }
-
-    /**
-     * Parses a stored descriptor.
-     *
-     * @throws DataCorruptionException if it is corrupt
-     */
-    public static Region parse(RegionId id, byte[] descriptor) {
-        try {
-            return Region.parseFrom(descriptor);
-        } catch (InvalidProtocolBufferException e) {
-            throw new DataCorruptionException(
-                    "descriptor of region " + id.value() + " is corrupt", e);
-        }
+        this.proposer = new RegionProposer(this, limiter);
+        this.space = new ReplicaSpace(engine, this);
     }
 
     public RegionId id() {
@@ -200,13 +98,29 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return requestCounts;
     }
 
+    public ReplicaMetadata metadata() {
+        return metadata;
+    }
+
+    public ReplicaView view() {
+        return metadata.view();
+    }
+
+    public RegionProposer proposer() {
+        return proposer;
+    }
+
+    public ReplicaSpace space() {
+        return space;
+    }
+
     public KeyRange range() {
-        return metadata.bounds().range();
+        return view().bounds().range();
     }
 
     /** Returns the epoch version, which identifies {@link #range}. */
     public long epochVersion() {
-        return metadata.bounds().version();
+        return view().bounds().version();
     }
 
     /** Returns the applied phase of the region's merge. */
@@ -223,15 +137,8 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         }
     }
 
-    /**
-     * Sets whether this leader rejects new transactions, so that a split or merge finds no locks.
-     */
-    void setDrainingTransactions(boolean value) {
-        drainingTransactions = value;
-    }
-
     /** Returns whether the replica has data and takes part in its Raft group. */
-    boolean isRunning() {
+    public boolean isRunning() {
         return group != null && !removed && !engine.replicas().isInstalling(id);
     }
 
@@ -247,7 +154,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         GroupState state = state();
         LeaderTenure next =
                 state.role() == GroupState.Role.LEADER && !mergePhase().isFrozen()
-                        ? new LeaderTenure(this, state, metadata.bounds())
+                        ? new LeaderTenure(this, state, view().bounds())
                         : null;
         if (tenure.compareAndSet(last, next) && last != null) {
             last.end();
@@ -286,27 +193,8 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return pins;
     }
 
-    /** Returns the barrier that every proposal passes. */
-    public WriteBarrier barrier() {
-        return barrier;
-    }
-
     public Region descriptor() {
-        return metadata.descriptor();
-    }
-
-    /**
-     * Returns the current descriptor if its range contains a key. After a separate {@link
-     * #checkContains}, a split could already have moved the key.
-     *
-     * @throws RegionException KeyNotInRegion
-     */
-    public Region descriptorContaining(Bytes key) {
-        Metadata current = metadata;
-        if (!current.bounds().range().contains(key)) {
-            throw RegionErrors.keyNotInRegion(key, current.descriptor());
-        }
-        return current.descriptor();
+        return view().descriptor();
     }
 
     /** Returns the peer on this store. */
@@ -329,8 +217,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
 
     /** Returns {@link RaftGroup#term}, or 0 before the group has started. */
     public long term() {
-        RaftGroup<ApplyResult> running = group;
-        return running == null ? 0 : running.term();
+        return query(RaftGroup::term, 0L);
     }
 
     /** Returns whether this replica is the leader, which serves writes and linearizable reads. */
@@ -340,14 +227,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
 
     /** See {@link RaftGroup#isElected}. */
     public boolean isElected() {
-        RaftGroup<ApplyResult> running = group;
-        return running != null && running.isElected();
-    }
-
-    /** See {@link RaftGroup#applyingIndex}. */
-    public long applyingIndex() {
-        RaftGroup<ApplyResult> running = group;
-        return running == null ? 0 : running.applyingIndex();
+        return query(RaftGroup::isElected, false);
     }
 
     /**
@@ -357,86 +237,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      *     io.flaredb.raft.RaftOutcomeUnknownException}
      */
     public CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return pendingProposals.add(
-                () -> barrier.submit(entry, () -> proposeToGroup(entry)),
-                () -> {},
-                applied -> applied);
-    }
-
-    /**
-     * Like {@link #propose(RaftCommand)}, but batches a client command with concurrent ones.
-     *
-     * @param epochVersion the version under which the command was validated
-     * @param executor runs the proposal; commands that are queued before it runs share a log entry
-     * @param gate not used for the retry of a write that is in flight
-     * @param onComplete always runs, before the returned future completes
-     * @param toResult converts the apply result; an exception fails the future
-     */
-    public <R> CompletableFuture<R> propose(
-            RaftCommand.ClientCommand entry,
-            long epochVersion,
-            Executor executor,
-            ProposalGate gate,
-            Runnable onComplete,
-            Function<ApplyResult, R> toResult) {
-        ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
-        Supplier<CompletableFuture<ApplyResult>> proposal =
-                () ->
-                        barrier.submit(
-                                entry,
-                                () ->
-                                        drainingTransactions && isPrepare(entry)
-                                                ? CompletableFuture.failedFuture(
-                                                        RegionErrors.serverIsBusy())
-                                                : batcher.add(entry, epochVersion, executor));
-        return pendingProposals.add(
-                () -> {
-                    checkNotFrozen();
-                    return inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal));
-                },
-                onComplete,
-                toResult);
-    }
-
-    private static boolean isPrepare(RaftCommand entry) {
-        return entry instanceof RaftCommand.Write(Command.Prepare _)
-                || entry instanceof RaftCommand.IdempotentWrite(_, _, Command.Prepare _);
-    }
-
-    /**
-     * Proposes a range change that takes effect only with the leader state and the epoch version
-     * under which it was checked.
-     */
-    CompletableFuture<ApplyResult> proposeRangeChange(
-            GroupState state, long epochVersion, RaftCommand.RangeChange change) {
-        RaftCommand entry = new RaftCommand.InEpoch(epochVersion, change);
-        return pendingProposals.add(
-                () -> barrier.submit(entry, () -> proposeStamped(group(), state, entry)),
-                () -> {},
-                applied -> applied);
-    }
-
-    private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
-        RaftGroup<ApplyResult> running = group;
-        if (running == null) {
-            return CompletableFuture.failedFuture(RegionErrors.notLeader(this, null));
-        }
-        return entry.needsStamp()
-                ? proposeStamped(running, running.state(), entry)
-                : running.propose(RaftCommandCodec.encode(entry), entry);
-    }
-
-    /**
-     * Reads the role before the clock. A leader has applied all earlier terms, so its clock has
-     * then followed every stamp of another leader that can precede this entry.
-     */
-    private CompletableFuture<ApplyResult> proposeStamped(
-            RaftGroup<ApplyResult> running, GroupState state, RaftCommand entry) {
-        if (state.role() != GroupState.Role.LEADER) {
-            return CompletableFuture.failedFuture(RegionErrors.notLeader(this, state.leader()));
-        }
-        RaftCommand stamped = new RaftCommand.Stamped(clock.stamp(state.term()), entry);
-        return running.proposeInTerm(state.term(), RaftCommandCodec.encode(stamped), stamped);
+        return proposer.propose(entry);
     }
 
     /**
@@ -456,16 +257,6 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         };
     }
 
-    /**
-     * Returns a future that completes when this replica, leader or follower, has applied all
-     * entries that were committed before the call.
-     *
-     * @return fails if there is no leader, or after ten minutes
-     */
-    public CompletableFuture<Long> awaitCatchUp() {
-        return group().catchUp();
-    }
-
     private CompletableFuture<Long> requestReadIndex(Consistency consistency) {
         RaftGroup<ApplyResult> running = group;
         GroupState state = state();
@@ -479,87 +270,23 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
 
     /** Returns the IDs of the peers that do not respond to this leader. Empty on a follower. */
     public List<Long> unresponsivePeerIds() {
-        RaftGroup<ApplyResult> running = group;
-        try {
-            return running == null
-                    ? List.of()
-                    : running.unresponsiveVoters().stream().map(voter -> voter.peerId()).toList();
-        } catch (RaftFailure notLeader) {
-            return List.of();
-        }
+        return query(RaftGroup::unresponsiveVoters, List.<RaftPeer>of()).stream()
+                .map(RaftPeer::peerId)
+                .toList();
     }
 
     /**
      * Returns a future that completes if this leader could commit a write now. It writes nothing.
-     *
-     * @see #checkSpaceForData
      */
     public CompletableFuture<Long> confirmWritable() {
         checkNotFrozen();
         checkNotRestoring();
-        checkSpaceForData();
+        space.checkSpaceForData();
         return readIndex(Consistency.READ_INDEX);
     }
 
-    /**
-     * Checks that this leader and a majority have the disk space for a write that adds data.
-     *
-     * @throws io.flaredb.storage.NotWritableException if this store's disk is nearly full
-     * @throws RegionException ServerIsBusy, if another replica is about to take over for that
-     *     reason; StoreNotWritable, if too many followers have full disks
-     */
-    public void checkSpaceForData() {
-        if (engine.replicas().diskSpace().isLow() && !successorsWithDiskSpace().isEmpty()) {
-            throw RegionErrors.serverIsBusy(
-                    RegionErrors.DISK_FULL_BACKOFF,
-                    "disk full; leadership is moving to another store");
-        }
-        engine.replicas().checkWritable();
-        // An entry that cannot commit would block the deletes that follow it in the log.
-        if (lacksQuorumWithDiskSpace()) {
-            throw RegionErrors.storeNotWritable(
-                    "disk full on too many other replicas of region " + id);
-        }
-    }
-
-    /**
-     * Returns whether an entry that adds no data fits on the disk. Like a delete, it may use the
-     * reserved space.
-     */
-    public boolean hasSpaceFor(RaftCommand command) {
-        DiskSpaceMonitor space = engine.replicas().diskSpace();
-        return !space.isLow() || space.tryUseReserve(RaftCommandCodec.sizeOf(command));
-    }
-
-    /** Returns whether this replica leads and too few followers have disk space for more data. */
-    public boolean lacksQuorumWithDiskSpace() {
-        RaftGroup<ApplyResult> running = group;
-        try {
-            return running != null && running.lacksQuorumWithDiskSpace();
-        } catch (RaftFailure notLeader) {
-            return false;
-        }
-    }
-
-    /**
-     * Returns the live followers that have disk space, if they form a quorum without this leader.
-     * Otherwise returns an empty list.
-     */
-    public List<io.flaredb.raft.RaftPeer> successorsWithDiskSpace() {
-        RaftGroup<ApplyResult> running = group;
-        if (running == null || descriptor().getPeersCount() == 1) {
-            return List.of();
-        }
-        try {
-            List<io.flaredb.raft.RaftPeer> followers = running.followersWithDiskSpace();
-            return followers.size() > running.voters().size() / 2 ? followers : List.of();
-        } catch (RaftFailure notLeader) {
-            return List.of();
-        }
-    }
-
     /** Returns the Raft group, or throws NotLeader if it has not started. */
-    RaftGroup<ApplyResult> group() {
+    public RaftGroup<ApplyResult> group() {
         RaftGroup<ApplyResult> running = group;
         if (running == null) {
             throw RegionErrors.notLeader(this, null);
@@ -568,25 +295,29 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /** Returns the voters of the last configuration known to be committed. May be empty. */
-    List<io.flaredb.raft.RaftPeer> committedVoters() {
-        RaftGroup<ApplyResult> running = group;
-        return running == null ? List.of() : running.members().voters();
+    public List<RaftPeer> committedVoters() {
+        return query(RaftGroup::members, RaftConfiguration.UNKNOWN).voters();
     }
 
     /**
-     * Attaches the started Raft group.
-     *
-     * @param whenRemoved called when the log removes this peer from the region
-     * @param whenChanged called when the replica has applied or installed another range, or has
-     *     applied another membership
+     * Queries the Raft group. Returns the fallback if it is not running, or only a leader can
+     * answer.
      */
-    void onStarted(RaftGroup<ApplyResult> running, Runnable whenRemoved, Runnable whenChanged) {
-        onDescriptorChanged = whenChanged;
-        onRemoved = whenRemoved;
-        group = running;
-        if (!descriptor().getPeersList().contains(self)) { // removed while the group was starting
-            whenRemoved.run();
+    public <T> T query(Function<RaftGroup<?>, T> query, T fallback) {
+        RaftGroup<ApplyResult> running = group;
+        try {
+            return running == null ? fallback : query.apply(running);
+        } catch (RaftFailure notLeader) {
+            return fallback;
         }
+    }
+
+    void onStarted(RaftGroup<ApplyResult> running) {
+        group = running;
+    }
+
+    boolean hasStarted() {
+        return group != null;
     }
 
     /** Stops the replica and waits for its group to close. Call it before deleting the data. */
@@ -598,18 +329,6 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         }
         history.close();
         pins.close();
-    }
-
-    /**
-     * Rejects new proposals and waits up to {@code timeout} for those in flight, whose outcome a
-     * leadership transfer would make unknown. Must be followed by {@link #resumeProposals}.
-     */
-    void pauseProposals(Duration timeout) {
-        pendingProposals.pause(timeout);
-    }
-
-    void resumeProposals() {
-        pendingProposals.resume();
     }
 
     /**
@@ -642,25 +361,13 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * Returns the first descriptor, current or future, that matches. Cancel the future to stop
-     * waiting.
-     */
-    CompletableFuture<Region> awaitDescriptor(Predicate<Region> condition) {
-        Waiter waiter = new Waiter(condition, new CompletableFuture<>());
-        waiters.add(waiter);
-        waiter.done().whenComplete((current, failure) -> waiters.remove(waiter));
-        notifyWaiters();
-        return waiter.done();
-    }
-
-    /**
      * Rejects reads from a new replica that has not yet applied the entry that made it a member.
      * Its data would be missing or arbitrarily old.
      *
      * @throws RegionException RegionNotFound
      */
     public void checkIsMember() {
-        if (isMembershipAssumed() || engine.replicas().log(id).lastIndex() == 0) {
+        if (metadata.isMembershipAssumed() || engine.replicas().log(id).lastIndex() == 0) {
             throw RegionErrors.regionNotFound(id.value());
         }
     }
@@ -688,17 +395,12 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return engine.replicas().log(id).firstIndex() == 1;
     }
 
-    /** Returns the number of installed snapshots. Sample it before a read. */
-    public long snapshotInstallCount() {
-        return snapshotInstallCount.get();
-    }
-
     /**
      * Rejects the result of a read that overlapped with a snapshot install, a range change or the
      * replica's removal, because it may be incomplete. Every read ends with this check. Never
      * blocks.
      *
-     * @param before the value of {@link #snapshotInstallCount} before the read
+     * @param before the value of {@link ReplicaMetadata#snapshotInstallCount} before the read
      * @param epochVersion the version that the replica had before the read
      * @throws RegionException RegionNotFound, ServerIsBusy or EpochNotMatch
      */
@@ -708,7 +410,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         if (removed) {
             throw RegionErrors.regionNotFound(id.value());
         }
-        if (installing || snapshotInstallCount.get() != before) {
+        if (installing || metadata.snapshotInstallCount() != before) {
             throw RegionErrors.serverIsBusy(INSTALLING_BACKOFF);
         }
         checkEpochVersion(epochVersion);
@@ -720,23 +422,6 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         if (epochVersion() != epochVersion) {
             throw RegionErrors.epochNotMatch(descriptor());
         }
-    }
-
-    /**
-     * Marks the membership as assumed until a descriptor with newer peers is applied. This applies
-     * to a new peer that the leader's descriptor does not list yet, and to a peer whose descriptor
-     * differs from PD's at the same epoch.
-     */
-    public void assumeMembership(Region uncommitted) {
-        assumedConfVersion.accumulateAndGet(uncommitted.getEpoch().getConfVersion(), Math::max);
-    }
-
-    /**
-     * Returns whether the local descriptor lists this peer although no committed descriptor does.
-     * The flag is not persisted.
-     */
-    public boolean isMembershipAssumed() {
-        return descriptor().getEpoch().getConfVersion() <= assumedConfVersion.get();
     }
 
     /**
@@ -752,86 +437,6 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         removalConfirmed = true;
     }
 
-    @Override
-    public Region current() {
-        return descriptor();
-    }
-
-    /** Includes the peers in PD's newer descriptor, because all former members may be gone. */
-    @Override
-    public List<io.flaredb.raft.RaftPeer> peers() {
-        return Stream.of(descriptor(), pdDescriptor)
-                .flatMap(region -> region.getPeersList().stream())
-                .distinct()
-                .map(PeerRegistry::raftPeer)
-                .toList();
-    }
-
-    /** Records a newer descriptor that came from PD instead of the log. */
-    public void setPdDescriptor(Region newer) {
-        pdDescriptor = newer;
-    }
-
-    @Override
-    public void publishBounds() {
-        RegionBounds applied = stateMachine.bounds();
-        MergePhase phase = mergePhase();
-        if (!applied.equals(metadata.bounds()) || phase != publishedPhase) {
-            publishedPhase = phase;
-            publish(descriptor(), applied);
-            onDescriptorChanged.run();
-        }
-    }
-
-    @Override
-    public void applyDescriptor(Region next) {
-        if (next.getEpoch().getConfVersion() != descriptor().getEpoch().getConfVersion() + 1) {
-            return;
-        }
-
-        persistDescriptor(next);
-        if (next.getPeersList().contains(self)) {
-            onDescriptorChanged.run();
-        } else {
-            onRemoved.run();
-        }
-    }
-
-    @Override
-    public void installDescriptor(byte[] encoded) {
-        snapshotInstallCount.incrementAndGet();
-        history.restartAt(engine.applyState(id));
-        publishBounds();
-        Region next = parse(id, encoded);
-        if (RegionEpochs.comparePeers(next, descriptor()) > 0) {
-            // The entry that adds this peer may follow the snapshot.
-            if (!next.getPeersList().contains(self)) {
-                assumeMembership(next);
-                next = next.toBuilder().addPeers(self).build();
-            }
-            persistDescriptor(next);
-        }
-    }
-
-    private void persistDescriptor(Region next) {
-        engine.putRegion(id, toStored(next).toByteArray());
-        publish(next, metadata.bounds());
-    }
-
-    private void publish(Region descriptor, RegionBounds bounds) {
-        metadata = new Metadata(withBounds(descriptor, bounds), bounds);
-        notifyWaiters();
-    }
-
-    private void notifyWaiters() {
-        Region current = descriptor();
-        for (Waiter waiter : new ArrayList<>(waiters)) {
-            if (waiter.condition().test(current)) {
-                waiter.done().complete(current);
-            }
-        }
-    }
-
     /**
      * Checks that this replica is the leader.
      *
@@ -845,49 +450,10 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * Checks that a request has the region's current epoch.
-     *
-     * @throws RegionException EpochNotMatch
+     * Consistent with identity, but the same in every process, so that a simulation is repeatable.
      */
-    public void checkEpoch(RegionEpoch epoch) {
-        Region current = descriptor();
-        if (!current.getEpoch().equals(epoch)) {
-            throw RegionErrors.epochNotMatch(current);
-        }
-    }
-
-    /**
-     * Checks that the region contains a key.
-     *
-     * @throws RegionException KeyNotInRegion
-     */
-    public void checkContains(Bytes key) {
-        var _ = descriptorContaining(key);
-    }
-
-    /**
-     * Checks that a range with this exclusive end key ends in this region.
-     *
-     * @param endExclusive empty for the end of the key space
-     * @throws RegionException KeyNotInRegion
-     */
-    public void checkContainsEnd(Bytes endExclusive) {
-        KeyRange range = range();
-        boolean inRegion =
-                endExclusive.equals(range.endExclusive())
-                        || (endExclusive.compareTo(range.startInclusive()) > 0
-                                && range.contains(endExclusive));
-        if (!inRegion) {
-            throw RegionErrors.keyNotInRegion(endExclusive, descriptor());
-        }
-    }
-
-    private static Bytes bytes(ByteString key) {
-        return Bytes.wrap(key.toByteArray());
-    }
-
-    boolean hasLostQuorum() {
-        RaftGroup<ApplyResult> running = group;
-        return running != null && running.hasLostQuorum();
+    @Override
+    public int hashCode() {
+        return id.hashCode();
     }
 }

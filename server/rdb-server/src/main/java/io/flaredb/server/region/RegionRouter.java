@@ -5,6 +5,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.storage.RegionId;
 import java.util.LinkedHashSet;
 import java.util.Set;
@@ -72,7 +73,7 @@ public final class RegionRouter {
     public RegionPeer leader(RegionContext target) {
         RegionPeer peer = replica(target);
         peer.checkIsLeader(); // first, because a lagging follower has a stale epoch
-        peer.checkEpoch(target.getRegionEpoch());
+        peer.view().checkEpoch(target.getRegionEpoch());
         return peer;
     }
 
@@ -161,6 +162,8 @@ public final class RegionRouter {
         PeerRegistry registry = peers.get();
         return registry != null
                 && registry.all().stream()
-                        .anyMatch(peer -> peer.hasLostQuorum() && peer.range().contains(key));
+                        .anyMatch(peer ->
+                                peer.query(RaftGroup::hasLostQuorum, false)
+                                        && peer.range().contains(key));
     }
 }

@@ -91,7 +91,7 @@ public record ReplicaFlusher(
                                 });
             }
         }
-        Peer self = Objects.requireNonNull(RegionPeer.peerOn(region, storeId));
+        Peer self = Objects.requireNonNull(RegionDescriptors.peerOn(region, storeId));
         return CompletableFuture.allOf(others, start(() -> flushLocal(id, self, index)));
     }
 

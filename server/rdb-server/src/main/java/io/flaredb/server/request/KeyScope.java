@@ -64,7 +64,7 @@ sealed interface KeyScope {
         @Override
         public void checkWithin(RegionPeer region) {
             for (int i = 0; i < keys.size(); i++) {
-                region.checkContains(keys.get(i));
+                region.view().checkContains(keys.get(i));
             }
         }
     }
@@ -73,8 +73,8 @@ sealed interface KeyScope {
     record WholeRange(KeyRange range) implements KeyScope {
         @Override
         public void checkWithin(RegionPeer region) {
-            region.checkContains(range.startInclusive());
-            region.checkContainsEnd(range.endExclusive());
+            region.view().checkContains(range.startInclusive());
+            region.view().checkContainsEnd(range.endExclusive());
         }
     }
 
@@ -86,9 +86,9 @@ sealed interface KeyScope {
         @Override
         public void checkWithin(RegionPeer region) {
             if (reverse && !range.endExclusive().isEmpty()) {
-                region.checkContainsEnd(range.endExclusive());
+                region.view().checkContainsEnd(range.endExclusive());
             } else if (!reverse && !range.startInclusive().isEmpty()) {
-                region.checkContains(range.startInclusive());
+                region.view().checkContains(range.startInclusive());
             }
         }
     }
@@ -111,7 +111,7 @@ sealed interface KeyScope {
 
         @Override
         public void checkWithin(RegionPeer region) {
-            region.checkContains(anchor);
+            region.view().checkContains(anchor);
         }
     }
 }

@@ -322,7 +322,7 @@ final class ReadHandler {
         return new CheckedRead<>(
                 read,
                 region,
-                region.snapshotInstallCount(),
+                region.metadata().snapshotInstallCount(),
                 epochVersion,
                 allowsAnyReplica(target) ? Footprint.NONE : read.footprint());
     }

@@ -1,5 +1,6 @@
 package io.flaredb.server.stall;
 
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.RegionPeer;
@@ -131,7 +132,7 @@ public final class StallDetector implements AutoCloseable {
 
         RegionWatch(RegionPeer region) {
             this.region = region;
-            this.apply = StallProbe.ofApply(region::applyingIndex);
+            this.apply = StallProbe.ofApply(() -> region.query(RaftGroup::applyingIndex, 0L));
         }
 
         /** Returns whether this store cannot serve the region. */

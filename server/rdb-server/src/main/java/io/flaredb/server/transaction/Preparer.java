@@ -46,7 +46,7 @@ record Preparer(
             RegionPeer region,
             Command.Prepare part,
             Function<Command, CompletableFuture<CommandResult>> propose) {
-        long snapshotInstalls = region.snapshotInstallCount();
+        long snapshotInstalls = region.metadata().snapshotInstallCount();
         long epochVersion = region.epochVersion();
         return propose.apply(part)
                 .thenCompose(result -> {

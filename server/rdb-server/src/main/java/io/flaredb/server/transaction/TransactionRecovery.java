@@ -126,7 +126,7 @@ final class TransactionRecovery {
 
     private static CompletableFuture<?> propose(RegionPeer region, Command command) {
         RaftCommand entry = new RaftCommand.Write(command);
-        return region.hasSpaceFor(entry)
+        return region.space().hasSpaceFor(entry)
                 ? region.propose(entry)
                 : CompletableFuture.failedFuture(RegionErrors.storeNotWritable("disk full"));
     }

@@ -106,8 +106,8 @@ public final class WatchHandler implements AutoCloseable {
             admission.authorize(subscription.caller(), subscription.range());
             RegionPeer peer = router.leader(request.getContext());
             LeaderTenure tenure = peer.requireTenure(); // before its range is checked
-            peer.checkContains(subscription.range().startInclusive());
-            peer.checkContainsEnd(subscription.range().endExclusive());
+            peer.view().checkContains(subscription.range().startInclusive());
+            peer.view().checkContainsEnd(subscription.range().endExclusive());
             return start(subscription, tenure, sink);
         } catch (RuntimeException e) {
             WatchMessages.end(sink, e);

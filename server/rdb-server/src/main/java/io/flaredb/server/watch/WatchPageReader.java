@@ -108,7 +108,7 @@ final class WatchPageReader {
     }
 
     private <T> T readChecked(RegionPeer peer, Supplier<T> read) {
-        long snapshotInstalls = peer.snapshotInstallCount();
+        long snapshotInstalls = peer.metadata().snapshotInstallCount();
         long epochVersion = peer.epochVersion();
         try {
             T result = read.get();

@@ -50,7 +50,7 @@ class WriteAdmissionTest {
                                     null,
                                     result -> result);
             Command put = new Command.CasPut(KEY, KEY);
-            region.barrier().close().join();
+            region.proposer().barrier().close().join();
             // One write fills the shared budget, and one the reserve for small writes.
             var paused = List.of(write.apply(put), write.apply(put));
             assertThatThrownBy(() -> write.apply(put)).isInstanceOf(RegionException.class);
@@ -58,7 +58,7 @@ class WriteAdmissionTest {
             write.apply(new Command.Finish(UUID.randomUUID(), true)).join();
 
             assertThat(paused).noneMatch(CompletableFuture::isDone);
-            region.barrier().open(Runnable::run);
+            region.proposer().barrier().open(Runnable::run);
         }
     }
 }

@@ -188,7 +188,7 @@ class SnapshotCoordinatorTest {
 
     @Test
     void leaseRenewalOvertakesHeldWrites() {
-        region.barrier().close().join();
+        region.proposer().barrier().close().join();
         var held = DirectCalls.put(node, region);
 
         call(
@@ -200,7 +200,7 @@ class SnapshotCoordinatorTest {
                         .build());
 
         assertThat(held).isNotDone();
-        region.barrier().open(Runnable::run);
+        region.proposer().barrier().open(Runnable::run);
         assertThat(held.join().hasRegionError()).isFalse();
     }
 

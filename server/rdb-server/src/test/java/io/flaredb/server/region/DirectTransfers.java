@@ -10,18 +10,18 @@ public final class DirectTransfers {
 
     /** Runs an action while the leader rejects proposals, as it does before a transfer. */
     public static void withProposalsPaused(RegionPeer leader, Runnable action) {
-        leader.pauseProposals(Duration.ZERO);
+        leader.proposer().pauseProposals(Duration.ZERO);
         try {
             action.run();
         } finally {
-            leader.resumeProposals();
+            leader.proposer().resumeProposals();
         }
     }
 
     /** Waits for one attempt, and returns whether the target is the leader. */
     public static boolean tryTransfer(RegionPeer leader, RegionPeer target) {
         try {
-            leader.group().transferLeadership(PeerRegistry.raftPeer(target.self())).join();
+            leader.group().transferLeadership(RegionDescriptors.raftPeer(target.self())).join();
         } catch (CompletionException e) {
             if (!(e.getCause() instanceof RaftFailure)) {
                 throw e;

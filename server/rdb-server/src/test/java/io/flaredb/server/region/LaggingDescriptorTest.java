@@ -49,11 +49,11 @@ class LaggingDescriptorTest {
         stores.start(1);
         stores.start(2);
         RegionPeer leader = stores.leader();
-        leader.pauseProposals(Duration.ZERO); // also blocks descriptor updates
+        leader.proposer().pauseProposals(Duration.ZERO); // also blocks descriptor updates
         leader.setJoiningPeer(VOTER); // or its store may remove the replica
         stores.node(2).router().createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
         await().atMost(TestStores.DEADLINE)
-                .until(() -> succeeds(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
+                .until(() -> succeeds(leader.group().addPeer(RegionDescriptors.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
         leader.setJoiningPeer(null);
     }
@@ -68,7 +68,7 @@ class LaggingDescriptorTest {
         RegionPeer leader = stores.leader();
         CompletableFuture<Region> adding =
                 CompletableFuture.supplyAsync(() -> changes.addPeer(leader, VOTER.getStoreId()));
-        leader.resumeProposals();
+        leader.proposer().resumeProposals();
 
         assertThat(adding)
                 .succeedsWithin(TestStores.DEADLINE)
@@ -84,7 +84,7 @@ class LaggingDescriptorTest {
                         RegionException.class,
                         e -> assertThat(e.error().hasServerIsBusy()).isTrue());
         assertThat(created).isEmpty();
-        leader.resumeProposals();
+        leader.proposer().resumeProposals();
     }
 
     @Test
@@ -93,7 +93,7 @@ class LaggingDescriptorTest {
         assertThatThrownBy(voter::checkIsMember).isInstanceOf(RegionException.class);
 
         RegionPeer leader = stores.leader();
-        leader.resumeProposals();
+        leader.proposer().resumeProposals();
         ConfChangeCoordinator.syncDescriptor(leader);
         await().atMost(TestStores.DEADLINE)
                 .ignoreException(RegionException.class)
@@ -104,13 +104,13 @@ class LaggingDescriptorTest {
     void lateRejectionOfAnOldDescriptorKeepsTheVoterAMember() {
         RegionPeer voter = stores.node(2).regions().iterator().next();
         Region rejected = voter.descriptor();
-        stores.leader().resumeProposals();
+        stores.leader().proposer().resumeProposals();
         await().atMost(TestStores.DEADLINE)
                 .until(() -> voter.descriptor().getEpoch().getConfVersion() == 2);
 
-        voter.assumeMembership(rejected);
+        voter.metadata().assumeMembership(rejected);
 
-        assertThat(voter.isMembershipAssumed()).isFalse();
+        assertThat(voter.metadata().isMembershipAssumed()).isFalse();
     }
 
     @Test
@@ -128,7 +128,7 @@ class LaggingDescriptorTest {
                         stores.node(2).router().destroyReplica(stores.clusterId(), before, VOTER))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThat(stores.node(2).regions()).containsExactly(voter);
-        stores.leader().resumeProposals();
+        stores.leader().proposer().resumeProposals();
     }
 
     /** A snapshot that is in flight during a removal leaves the same descriptor and voters. */
@@ -167,7 +167,8 @@ class LaggingDescriptorTest {
                         !old.isLeader()
                                 || succeeds(
                                         old.group()
-                                                .transferLeadership(PeerRegistry.raftPeer(VOTER))));
+                                                .transferLeadership(
+                                                        RegionDescriptors.raftPeer(VOTER))));
 
         await().atMost(TestStores.DEADLINE)
                 .until(() -> stores.pdDescriptor().getPeersList().contains(VOTER));

@@ -114,7 +114,7 @@ class PeerReplacementTest {
     @Test
     void nextLeaderCompletesInterruptedReplacement() {
         retryOnLeader(leader -> changes(leader).addPeer(leader, NEW));
-        Peer added = RegionPeer.peerOn(stores.leader().descriptor(), NEW);
+        Peer added = RegionDescriptors.peerOn(stores.leader().descriptor(), NEW);
         retryOnLeader(leader -> changes(leader).transferLeader(leader, NEW));
 
         replace();

@@ -159,7 +159,7 @@ class RangeChangeTest {
         var local = node.localRegions();
         whileRangeChanges(() -> {
             Region route = local.findLed(key);
-            assertThat(route == null || RegionPeer.rangeOf(route).contains(key)).isTrue();
+            assertThat(route == null || RegionDescriptors.rangeOf(route).contains(key)).isTrue();
         });
     }
 
@@ -265,7 +265,7 @@ class RangeChangeTest {
         stores.stop(1);
         node = stores.start(1);
 
-        assertThat(RegionPeer.boundsOf(stores.leader().descriptor())).isEqualTo(next);
+        assertThat(RegionDescriptors.boundsOf(stores.leader().descriptor())).isEqualTo(next);
         assertThat(node.storedRegions()).containsExactly(stores.leader().descriptor());
     }
 
@@ -276,14 +276,14 @@ class RangeChangeTest {
         RegionBounds next = shrink();
         StoreNode second = stores.start(2);
         node.confChanges().addPeer(region, 2);
-        second.regions().iterator().next().awaitCatchUp().join();
+        second.regions().iterator().next().group().catchUp().join();
 
         assertThat(second.engine().applyState(region.id()).bounds()).isEqualTo(next);
         assertThat(second.engine().get(Bytes.utf8("k"))).isNotNull();
         assertThat(second.engine().get(Bytes.utf8("x"))).isNull();
         // The change of peers was synced. It must not have synced the range ahead of the data.
         byte[] stored = Objects.requireNonNull(node.engine().regions().get(region.id()));
-        assertThat(RegionPeer.rangeOf(RegionPeer.parse(region.id(), stored)))
+        assertThat(RegionDescriptors.rangeOf(RegionDescriptors.parse(region.id(), stored)))
                 .isEqualTo(KeyRange.ALL);
     }
 
@@ -307,7 +307,7 @@ class RangeChangeTest {
         StoreNode third = stores.start(3);
         RegionPeer lagging = third.regions().iterator().next();
         await().atMost(TestStores.DEADLINE)
-                .until(() -> RegionPeer.boundsOf(lagging.descriptor()).equals(next));
+                .until(() -> RegionDescriptors.boundsOf(lagging.descriptor()).equals(next));
         assertThat(third.engine().get(Bytes.utf8("k"))).isNotNull();
         assertThat(third.engine().get(Bytes.utf8("x"))).isNull();
     }
@@ -316,7 +316,8 @@ class RangeChangeTest {
     void unsafeRecoveryReplaysTheOldRangeAndThenTakesThePlannedOne() {
         DirectCalls.put(node, region).join();
         RegionBounds next = new RegionBounds(2, new KeyRange(Bytes.EMPTY, Bytes.utf8("m")));
-        Region.Builder planned = RegionPeer.withBounds(region.descriptor(), next).toBuilder();
+        Region.Builder planned =
+                RegionDescriptors.withBounds(region.descriptor(), next).toBuilder();
         planned.getEpochBuilder().setConfVersion(100);
         planned.getPeersBuilder(0).setId(50);
         var recovery =

@@ -65,7 +65,8 @@ class RegionPeerTest {
                                 Duration.ofHours(1),
                                 () -> 0,
                                 ServerEnvironment.DEFAULT.newMetricGroup(),
-                                _ -> {}));
+                                _ -> {}),
+                        _ -> {});
     }
 
     @AfterEach
@@ -75,17 +76,19 @@ class RegionPeerTest {
 
     @Test
     void containsStartKeyButNotEndKey() {
-        peer.checkContains(Bytes.utf8("b"));
-        peer.checkContains(Bytes.utf8("czzz"));
-        assertRejected(() -> peer.checkContains(Bytes.utf8("a")), KindCase.KEY_NOT_IN_REGION);
-        assertRejected(() -> peer.checkContains(Bytes.utf8("d")), KindCase.KEY_NOT_IN_REGION);
+        peer.view().checkContains(Bytes.utf8("b"));
+        peer.view().checkContains(Bytes.utf8("czzz"));
+        assertRejected(
+                () -> peer.view().checkContains(Bytes.utf8("a")), KindCase.KEY_NOT_IN_REGION);
+        assertRejected(
+                () -> peer.view().checkContains(Bytes.utf8("d")), KindCase.KEY_NOT_IN_REGION);
     }
 
     @Test
     void rejectsStaleEpochAndReturnsCurrentRegion() {
-        peer.checkEpoch(FROM_B_TO_D.getEpoch());
+        peer.view().checkEpoch(FROM_B_TO_D.getEpoch());
         RegionEpoch older = RegionEpoch.newBuilder().setConfVersion(1).setVersion(2).build();
-        assertThatThrownBy(() -> peer.checkEpoch(older))
+        assertThatThrownBy(() -> peer.view().checkEpoch(older))
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e ->
@@ -95,22 +98,23 @@ class RegionPeerTest {
 
     @Test
     void acceptsOnlyRangeEndsWithinTheRegion() {
-        peer.checkContainsEnd(Bytes.utf8("c"));
-        peer.checkContainsEnd(Bytes.utf8("d"));
+        peer.view().checkContainsEnd(Bytes.utf8("c"));
+        peer.view().checkContainsEnd(Bytes.utf8("d"));
         for (String end : List.of("a", "b", "da", "")) {
             assertRejected(
-                    () -> peer.checkContainsEnd(Bytes.utf8(end)), KindCase.KEY_NOT_IN_REGION);
+                    () -> peer.view().checkContainsEnd(Bytes.utf8(end)),
+                    KindCase.KEY_NOT_IN_REGION);
         }
     }
 
     @Test
     void appliesOnlyDescriptorWithNextEpoch() {
         Region next = withPeers(2, 70, 71);
-        peer.applyDescriptor(withPeers(3, 70, 72));
+        peer.metadata().applyDescriptor(withPeers(3, 70, 72));
         assertThat(peer.descriptor()).isEqualTo(FROM_B_TO_D);
-        peer.applyDescriptor(next);
+        peer.metadata().applyDescriptor(next);
         assertThat(peer.descriptor()).isEqualTo(next);
-        peer.applyDescriptor(withPeers(2, 70, 73));
+        peer.metadata().applyDescriptor(withPeers(2, 70, 73));
         assertThat(peer.descriptor()).isEqualTo(next);
         assertThat(engine.regions().get(peer.id())).isEqualTo(next.toByteArray());
     }
@@ -118,28 +122,28 @@ class RegionPeerTest {
     @Test
     void keepsOwnPeerWhenSnapshotPredatesIt() {
         Region installed = withPeers(4, 71, 72);
-        peer.installDescriptor(installed.toByteArray());
+        peer.metadata().installDescriptor(installed.toByteArray());
         assertThat(peer.descriptor().getEpoch()).isEqualTo(installed.getEpoch());
         assertThat(peer.descriptor().getPeersList()).contains(peer.self());
-        peer.installDescriptor(withPeers(3, 70).toByteArray());
+        peer.metadata().installDescriptor(withPeers(3, 70).toByteArray());
         assertThat(peer.descriptor().getEpoch()).isEqualTo(installed.getEpoch());
     }
 
     @Test
     void assumesMembershipUntilDescriptorListsPeer() {
-        peer.installDescriptor(withPeers(4, 71, 72).toByteArray());
-        assertThat(peer.isMembershipAssumed()).isTrue();
-        peer.applyDescriptor(withPeers(5, 70, 71, 72));
-        assertThat(peer.isMembershipAssumed()).isFalse();
+        peer.metadata().installDescriptor(withPeers(4, 71, 72).toByteArray());
+        assertThat(peer.metadata().isMembershipAssumed()).isTrue();
+        peer.metadata().applyDescriptor(withPeers(5, 70, 71, 72));
+        assertThat(peer.metadata().isMembershipAssumed()).isFalse();
 
-        peer.installDescriptor(withPeers(6, 70, 71).toByteArray());
-        assertThat(peer.isMembershipAssumed()).isFalse();
+        peer.metadata().installDescriptor(withPeers(6, 70, 71).toByteArray());
+        assertThat(peer.metadata().isMembershipAssumed()).isFalse();
     }
 
     @Test
     void includesPeersFromPdDescriptor() {
-        peer.setPdDescriptor(withPeers(4, 70, 73));
-        assertThat(peer.peers())
+        peer.metadata().setPdDescriptor(withPeers(4, 70, 73));
+        assertThat(peer.metadata().peers())
                 .extracting(io.flaredb.raft.RaftPeer::peerId)
                 .containsExactly(70L, 73L);
         assertThat(peer.descriptor()).isEqualTo(FROM_B_TO_D);
@@ -178,9 +182,9 @@ class RegionPeerTest {
                     throw new IllegalStateException("no thread");
                 },
                 completed);
-        peer.pauseProposals(Duration.ofMinutes(1)); // returns immediately
+        peer.proposer().pauseProposals(Duration.ofMinutes(1)); // returns immediately
         assertProposalFails(Runnable::run, completed); // rejected while paused
-        peer.resumeProposals();
+        peer.proposer().resumeProposals();
 
         assertThat(completed).hasValue(3);
     }
@@ -189,13 +193,14 @@ class RegionPeerTest {
         RaftCommand.ClientCommand write =
                 new RaftCommand.Write(new Command.RawDelete(Bytes.utf8("k")));
         assertThat(
-                        peer.propose(
-                                write,
-                                3,
-                                executor,
-                                Supplier::get,
-                                completed::incrementAndGet,
-                                applied -> applied))
+                        peer.proposer()
+                                .propose(
+                                        write,
+                                        3,
+                                        executor,
+                                        Supplier::get,
+                                        completed::incrementAndGet,
+                                        applied -> applied))
                 .isCompletedExceptionally();
     }
 
@@ -209,13 +214,13 @@ class RegionPeerTest {
     @Test
     void ordersRangesAndPeersIndependently() {
         RegionBounds next = new RegionBounds(4, KeyRange.ALL);
-        Region newerRange = RegionPeer.withBounds(FROM_B_TO_D, next);
+        Region newerRange = RegionDescriptors.withBounds(FROM_B_TO_D, next);
         Region newerPeers = withPeers(2, 70, 71);
 
         assertThat(RegionEpochs.isStale(newerRange, newerPeers)).isTrue();
         assertThat(RegionEpochs.isStale(newerPeers, newerRange)).isTrue();
         assertThat(RegionEpochs.newest(newerRange, newerPeers))
                 .isEqualTo(RegionEpochs.newest(newerPeers, newerRange))
-                .isEqualTo(RegionPeer.withBounds(newerPeers, next));
+                .isEqualTo(RegionDescriptors.withBounds(newerPeers, next));
     }
 }

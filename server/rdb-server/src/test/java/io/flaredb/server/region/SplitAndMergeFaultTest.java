@@ -90,7 +90,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         put(child, "z");
         assertConverges(LEFT, child);
         assertThat(has(3, "y")).isTrue();
-        assertThat(replica(3, LEFT).orElseThrow().snapshotInstallCount()).isPositive();
+        assertThat(replica(3, LEFT).orElseThrow().metadata().snapshotInstallCount()).isPositive();
     }
 
     @Test
@@ -125,7 +125,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         RegionPeer source = leader(child);
         assertThatThrownBy(() ->
                         source.checkDataUnchanged(
-                                source.snapshotInstallCount(), source.epochVersion()))
+                                source.metadata().snapshotInstallCount(), source.epochVersion()))
                 .isInstanceOf(RegionException.class);
         assertThatThrownBy(
                         source.propose(
@@ -212,7 +212,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         compactLogs();
         start(3);
         assertConverges(LEFT);
-        assertThat(replica(3, LEFT).orElseThrow().snapshotInstallCount()).isPositive();
+        assertThat(replica(3, LEFT).orElseThrow().metadata().snapshotInstallCount()).isPositive();
     }
 
     @Test
@@ -349,7 +349,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         long child = split();
         move.join();
         for (long store : up) {
-            boolean isMember = RegionPeer.peerOn(leader(child).descriptor(), store) != null;
+            boolean isMember = RegionDescriptors.peerOn(leader(child).descriptor(), store) != null;
             eventually(() -> has(store, "x") == isMember && has(store, "k") == (store != 3));
         }
     }
@@ -359,7 +359,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         RegionRecovery.Builder plan =
                 RegionRecovery.newBuilder()
                         .setRegion(region)
-                        .setSource(Objects.requireNonNull(RegionPeer.peerOn(region, 3)))
+                        .setSource(Objects.requireNonNull(RegionDescriptors.peerOn(region, 3)))
                         .setTerm(1_000)
                         .setVersionBase(1_000);
         plan.getRegionBuilder()
@@ -403,7 +403,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         assertConverges(plans.stream().map(plan -> plan.getRegion().getId()).toArray(Long[]::new));
         for (RegionRecovery plan : plans) {
             RegionPeer leader = leader(plan.getRegion().getId());
-            assertThat(leader.range()).isEqualTo(RegionPeer.rangeOf(plan.getRegion()));
+            assertThat(leader.range()).isEqualTo(RegionDescriptors.rangeOf(plan.getRegion()));
             assertThat(stores.node(3).engine().applyState(leader.id()).versionBase())
                     .isEqualTo(1_000);
         }
@@ -476,7 +476,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     void frozenSourceIsReleasedAlthoughPdDisputesItsPeers() {
         long child = split();
         freeze(child);
-        leader(child).assumeMembership(leader(child).descriptor());
+        leader(child).metadata().assumeMembership(leader(child).descriptor());
         leader(LEFT).endChange();
         put(child, "y");
     }

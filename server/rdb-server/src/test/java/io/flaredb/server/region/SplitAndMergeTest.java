@@ -16,7 +16,7 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         long child = split();
         put(child, "y");
         assertConverges(LEFT, child);
-        assertThat(RegionPeer.boundsOf(merge(child)).range()).isEqualTo(KeyRange.ALL);
+        assertThat(RegionDescriptors.boundsOf(merge(child)).range()).isEqualTo(KeyRange.ALL);
         put(LEFT, "z");
         assertConverges(LEFT);
         assertThat(up).allMatch(store -> has(store, "y") && has(store, "z"));

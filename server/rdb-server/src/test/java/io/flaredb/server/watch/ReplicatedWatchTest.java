@@ -44,7 +44,7 @@ class ReplicatedWatchTest {
             }
             List<RegionEvent> earlier = live.events(3);
             first.confChanges().addPeer(region(first), 2);
-            assertThat(region(second).snapshotInstallCount()).isPositive();
+            assertThat(region(second).metadata().snapshotInstallCount()).isPositive();
 
             write(first, put("b"), put("c"), new Command.CasDeleteRange(KeyRange.ALL));
             List<RegionEvent> events = live.events(5);

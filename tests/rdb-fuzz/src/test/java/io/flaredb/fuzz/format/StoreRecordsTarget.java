@@ -9,7 +9,7 @@ import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
-import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasRecord;
@@ -75,7 +75,9 @@ public final class StoreRecordsTarget implements FuzzTarget {
         roundTripValue(
                 input, stored -> HardState.decode(ByteBuffer.wrap(stored)), HardState::encode);
         roundTripValue(
-                input, stored -> RegionPeer.parse(new RegionId(1), stored), Region::toByteArray);
+                input,
+                stored -> RegionDescriptors.parse(new RegionId(1), stored),
+                Region::toByteArray);
     }
 
     private static <T> void roundTrip(

@@ -1,0 +1,142 @@
+package io.flaredb.server.region;
+
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.group.RaftGroup;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/** Proposes the log entries of one replica. Never blocks. Thread-safe. */
+public final class RegionProposer {
+    private final RegionPeer region;
+    private final ProposalBatcher proposals;
+    private final ProposalBatcher renewals; // separate, so that they overtake queued writes
+    private final InFlightWrites inFlightWrites = new InFlightWrites();
+    private final WriteBarrier barrier = new WriteBarrier();
+    private final PendingProposals pendingProposals;
+    private volatile boolean drainingTransactions;
+
+    /** Decides when a client command is proposed. */
+    @FunctionalInterface
+    public interface ProposalGate {
+        /** Starts the proposal now or later, or fails without starting it. */
+        CompletableFuture<ApplyResult> submit(Supplier<CompletableFuture<ApplyResult>> proposal);
+    }
+
+    RegionProposer(RegionPeer region, ProposalLimiter limiter) {
+        this.region = region;
+        this.pendingProposals = new PendingProposals(region);
+        this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
+        this.renewals = new ProposalBatcher(this::proposeToGroup, limiter.withOwnSlots());
+    }
+
+    CompletableFuture<ApplyResult> propose(RaftCommand entry) {
+        return pendingProposals.add(
+                () -> barrier.submit(entry, () -> proposeToGroup(entry)),
+                () -> {},
+                applied -> applied);
+    }
+
+    /**
+     * Like {@link RegionPeer#propose}, but batches a client command with concurrent ones.
+     *
+     * @param epochVersion the version under which the command was validated
+     * @param executor runs the proposal; commands that are queued before it runs share a log entry
+     * @param gate not used for the retry of a write that is in flight
+     * @param onComplete always runs, before the returned future completes
+     * @param toResult converts the apply result; an exception fails the future
+     */
+    public <R> CompletableFuture<R> propose(
+            RaftCommand.ClientCommand entry,
+            long epochVersion,
+            Executor executor,
+            ProposalGate gate,
+            Runnable onComplete,
+            Function<ApplyResult, R> toResult) {
+        ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
+        Supplier<CompletableFuture<ApplyResult>> proposal =
+                () ->
+                        barrier.submit(
+                                entry,
+                                () ->
+                                        drainingTransactions && isPrepare(entry)
+                                                ? CompletableFuture.failedFuture(
+                                                        RegionErrors.serverIsBusy())
+                                                : batcher.add(entry, epochVersion, executor));
+        return pendingProposals.add(
+                () -> {
+                    region.checkNotFrozen();
+                    return inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal));
+                },
+                onComplete,
+                toResult);
+    }
+
+    private static boolean isPrepare(RaftCommand entry) {
+        return entry instanceof RaftCommand.Write(Command.Prepare _)
+                || entry instanceof RaftCommand.IdempotentWrite(_, _, Command.Prepare _);
+    }
+
+    /**
+     * Proposes a range change that takes effect only with the leader state and the epoch version
+     * under which it was checked.
+     */
+    public CompletableFuture<ApplyResult> proposeRangeChange(
+            GroupState state, long epochVersion, RaftCommand.RangeChange change) {
+        RaftCommand entry = new RaftCommand.InEpoch(epochVersion, change);
+        return pendingProposals.add(
+                () -> barrier.submit(entry, () -> proposeStamped(region.group(), state, entry)),
+                () -> {},
+                applied -> applied);
+    }
+
+    private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
+        RaftGroup<ApplyResult> running = region.group();
+        return entry.needsStamp()
+                ? proposeStamped(running, running.state(), entry)
+                : running.propose(RaftCommandCodec.encode(entry), entry);
+    }
+
+    /**
+     * Reads the role before the clock. A leader has applied all earlier terms, so its clock has
+     * then followed every stamp of another leader that can precede this entry.
+     */
+    private CompletableFuture<ApplyResult> proposeStamped(
+            RaftGroup<ApplyResult> running, GroupState state, RaftCommand entry) {
+        if (state.role() != GroupState.Role.LEADER) {
+            return CompletableFuture.failedFuture(RegionErrors.notLeader(region, state.leader()));
+        }
+        RaftCommand stamped = new RaftCommand.Stamped(region.clock().stamp(state.term()), entry);
+        return running.proposeInTerm(state.term(), RaftCommandCodec.encode(stamped), stamped);
+    }
+
+    /** Returns the barrier that every proposal passes. */
+    public WriteBarrier barrier() {
+        return barrier;
+    }
+
+    /**
+     * Sets whether this leader rejects new transactions, so that a split or merge finds no locks.
+     */
+    public void setDrainingTransactions(boolean value) {
+        drainingTransactions = value;
+    }
+
+    /**
+     * Rejects new proposals and waits up to {@code timeout} for those in flight, whose outcome a
+     * leadership transfer would make unknown. Must be followed by {@link #resumeProposals}.
+     */
+    void pauseProposals(Duration timeout) {
+        pendingProposals.pause(timeout);
+    }
+
+    void resumeProposals() {
+        pendingProposals.resume();
+    }
+}
