@@ -27,6 +27,7 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.admission.WriteThrottle;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseLookup;
@@ -92,6 +93,7 @@ public final class StoreNode implements AutoCloseable {
 
     private final Path dataDir;
     private final TaskScheduler scheduler;
+    private final ControlLoop loop;
     private final StorageEngine engine;
     private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
@@ -137,6 +139,7 @@ public final class StoreNode implements AutoCloseable {
         this.options = options;
         this.onFatal = onFatal;
         this.scheduler = options.environment().scheduler();
+        this.loop = new ControlLoop(scheduler, "control");
         this.services = new ServiceDirectory(scheduler, this::triggerHeartbeat);
         this.incarnation = scheduler.random().nextLong(1, Long.MAX_VALUE);
         ClusterVersion.registerGauge(
@@ -173,7 +176,7 @@ public final class StoreNode implements AutoCloseable {
                         onFatal);
         this.transactions =
                 new TransactionCoordinator(
-                        scheduler,
+                        loop,
                         engine,
                         readPool,
                         this::regions,
@@ -421,9 +424,10 @@ public final class StoreNode implements AutoCloseable {
     public synchronized void detectStalls(EventLoops loops) {
         List<StallProbe> probes = new ArrayList<>();
         loops.all()
-                .forEach(loop ->
+                .forEach(each ->
                         probes.add(
-                                StallProbe.ofEventLoop(loop, () -> EventLoops.progressOf(loop))));
+                                StallProbe.ofEventLoop(each, () -> EventLoops.progressOf(each))));
+        probes.add(StallProbe.ofEventLoop(loop, loop::handledEvents));
         probes.add(StallProbe.ofReadPool(readPool::backlogPosition));
         probes.add(StallProbe.ofGarbageCollector());
         requireRuntime().stallDetector().start(probes);
@@ -491,6 +495,10 @@ public final class StoreNode implements AutoCloseable {
                                 engine.applyState(stored.getKey()).bounds()))
                 .filter(region -> RegionDescriptors.peerOn(region, identity.storeId()) != null)
                 .toList();
+    }
+
+    public ControlLoop controlLoop() {
+        return loop;
     }
 
     /** Returns the coordinator of configuration changes and leadership transfers. */
@@ -676,6 +684,7 @@ public final class StoreNode implements AutoCloseable {
             current.heartbeats().close();
             drain();
         }
+        loop.close();
         writeThrottle.close();
         leases.close();
         transactions.close();

@@ -2,7 +2,7 @@ package io.flaredb.server.compaction;
 
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.TaskScheduler;
-import io.flaredb.server.region.ChangeRejectedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.SpaceReclaimer;

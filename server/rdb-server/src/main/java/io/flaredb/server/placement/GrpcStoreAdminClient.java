@@ -14,7 +14,7 @@ import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.rpc.RpcChannel;
-import io.flaredb.server.region.ChangeRejectedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.ReplicaFlusher;
 import io.flaredb.server.region.StoreAdminClient;

@@ -15,7 +15,7 @@ import io.flaredb.proto.kv.SnapshotOpenResponse;
 import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.SnapshotUpdateResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.server.region.ChangeRejectedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;

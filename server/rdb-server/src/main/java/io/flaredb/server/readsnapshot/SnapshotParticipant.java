@@ -11,7 +11,7 @@ import io.flaredb.proto.kv.SnapshotStepResponse;
 import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
-import io.flaredb.server.region.ChangeRejectedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;

@@ -2,7 +2,7 @@ package io.flaredb.server.readsnapshot;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.raft.group.RaftGroup.Consistency;
-import io.flaredb.server.region.ChangeRejectedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import io.micrometer.core.instrument.Timer;

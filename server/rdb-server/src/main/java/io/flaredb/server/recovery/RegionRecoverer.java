@@ -62,7 +62,8 @@ public final class RegionRecoverer {
     /**
      * Returns the state of every replica. May block.
      *
-     * @throws io.flaredb.server.region.ChangeRejectedException if the store is starting or stopping
+     * @throws io.flaredb.server.control.ChangeRejectedException if the store is starting or
+     *     stopping
      */
     public List<ReplicaState> replicaStates() {
         regions.checkRunning();

@@ -8,6 +8,8 @@ import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.raft.NotCaughtUpException;
 import io.flaredb.raft.RaftFailure;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.List;

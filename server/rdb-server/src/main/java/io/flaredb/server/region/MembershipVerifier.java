@@ -6,6 +6,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.raft.RaftFailure;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayDeque;
 import java.util.HashSet;

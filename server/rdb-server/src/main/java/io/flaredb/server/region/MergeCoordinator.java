@@ -8,6 +8,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;

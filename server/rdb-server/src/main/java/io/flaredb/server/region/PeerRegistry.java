@@ -18,6 +18,7 @@ import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;

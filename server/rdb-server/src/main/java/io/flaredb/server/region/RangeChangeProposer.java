@@ -4,6 +4,8 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupState;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;

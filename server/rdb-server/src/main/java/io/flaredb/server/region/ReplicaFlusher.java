@@ -2,6 +2,7 @@ package io.flaredb.server.region;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;

@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.meta.MergePhase;
 import java.util.HashMap;
 import java.util.List;

@@ -2,6 +2,7 @@ package io.flaredb.server.region;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeRejectedException;
 
 /**
  * The calls with which a leader manages replicas on other stores. The calls are idempotent and

@@ -7,17 +7,18 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.micrometer.core.instrument.Counter;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -26,28 +27,24 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Commits the transactions whose anchor region this store leads, and prepares those of other
  * coordinators. Never blocks. Thread-safe.
  */
 public final class TransactionCoordinator implements AutoCloseable {
-    private static final Logger log = LoggerFactory.getLogger(TransactionCoordinator.class);
-    private static final LogRateLimiter FAILURE_LOG = new LogRateLimiter();
-    private static final long SWEEP_INTERVAL_MILLIS = 250;
+    private static final Duration SWEEP_INTERVAL = Duration.ofMillis(250);
 
     /** The approximate heap overhead of a step and its lock. */
     private static final int STEP_OVERHEAD_BYTES = 192;
 
     private record RegionRequest(RegionId region, ClientRequestId id) {}
 
+    private final ControlLoop loop;
     private final ScheduledExecutorService thread;
 
     // Separate, because a transaction that exceeds its budget is admitted only while that is
@@ -74,20 +71,22 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     /** Creates a coordinator without starting a thread. */
     public TransactionCoordinator(
-            TaskScheduler scheduler,
+            ControlLoop loop,
             StorageEngine engine,
             ReadPool readPool,
             Supplier<Collection<RegionPeer>> regions,
             Supplier<ClusterClient> client,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
+        TaskScheduler scheduler = loop.scheduler();
+        this.loop = loop;
         this.thread = scheduler.newSerialExecutor("lock-waits");
         this.regions = regions;
         this.idPrefix = scheduler.random().nextLong();
         this.metrics = metrics;
         this.preparer = new Preparer(engine, readPool::submit, scheduler::nanoTime, onCorruption);
         this.cluster = new ParticipantClient(client);
-        this.recovery = new TransactionRecovery(cluster, attempts::contains, metrics);
+        this.recovery = new TransactionRecovery(loop, cluster, attempts::contains, metrics);
         this.lockWaits =
                 new LockWaitQueue(
                         thread,
@@ -118,17 +117,7 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     /** Starts to recover the transactions of failed coordinators. */
     public void start() {
-        thread.scheduleWithFixedDelay(this::sweep, 0, SWEEP_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
-    }
-
-    private void sweep() {
-        try {
-            recovery.sweep(ledRegions());
-        } catch (RuntimeException | Error e) {
-            if (!thread.isShutdown() && FAILURE_LOG.isDue()) {
-                log.warn("transaction recovery failed and will be retried", e);
-            }
-        }
+        loop.repeat(SWEEP_INTERVAL, () -> recovery.sweep(ledRegions()));
     }
 
     private List<RegionPeer> ledRegions() {
@@ -214,7 +203,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                         .toArray(CompletableFuture<?>[]::new));
     }
 
-    /** Stops the recovery, and lets the waiting requests time out. Idempotent. */
+    /** Lets the waiting requests time out. Idempotent. */
     @Override
     public void close() {
         thread.shutdown();

@@ -6,7 +6,10 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.FailPoint;
@@ -30,6 +33,7 @@ import java.util.function.Predicate;
 final class TransactionRecovery {
     private static final int MAX_IDS_PER_ENTRY = 4_096;
 
+    private final ControlLoop loop;
     private final ParticipantClient cluster;
     private final Predicate<UUID> isCoordinated;
     private final Counter recovered;
@@ -38,8 +42,8 @@ final class TransactionRecovery {
     private final Map<UUID, CompletableFuture<Void>> finishing = new ConcurrentHashMap<>();
 
     /**
-     * The parts that the last sweep has seen, with their latest resolution. Confined to the
-     * sweeping thread.
+     * The parts that the last sweep has seen, with their latest resolution. Confined to the control
+     * loop.
      */
     private Map<PartId, CompletableFuture<?>> seen = Map.of();
 
@@ -49,7 +53,11 @@ final class TransactionRecovery {
      * @param isCoordinated whether this store is still running an attempt
      */
     TransactionRecovery(
-            ParticipantClient cluster, Predicate<UUID> isCoordinated, MetricGroup metrics) {
+            ControlLoop loop,
+            ParticipantClient cluster,
+            Predicate<UUID> isCoordinated,
+            MetricGroup metrics) {
+        this.loop = loop;
         this.cluster = cluster;
         this.isCoordinated = isCoordinated;
         this.recovered =
@@ -85,7 +93,11 @@ final class TransactionRecovery {
                             CompletableFuture.completedFuture(
                                     null)); // its coordinator is probably alive
                 } else {
-                    parts.put(id, last.isDone() ? resolve(region, part.command()) : last);
+                    parts.put(
+                            id,
+                            last.isDone()
+                                    ? new PartRecovery(region, part.command()).start()
+                                    : last);
                 }
             }
             List<UUID> finished = new ArrayList<>();
@@ -103,25 +115,57 @@ final class TransactionRecovery {
         obsolete.forEach(finishing::remove);
     }
 
-    private CompletableFuture<?> resolve(RegionPeer region, Command.Prepare part) {
-        if (region.range().contains(part.anchor())) {
-            // An abort is always safe in the anchor region, where the log orders it with the
-            // decision.
-            return isCoordinated.test(part.id())
-                    ? CompletableFuture.completedFuture(null)
-                    : finish(region, part.id(), false);
+    /** Tries to end one prepared part. The result is whether it did. */
+    private final class PartRecovery extends Procedure<Boolean> {
+        private enum State {
+            QUERYING_ANCHOR,
+            COMMITTING,
+            ABORTING
         }
-        return cluster.status(part.anchor(), part.id())
-                .thenCompose(status ->
-                        status.hasCommit()
-                                ? finish(region, part.id(), status.getCommit())
-                                : CompletableFuture.completedFuture(null));
-    }
 
-    private CompletableFuture<Void> finish(RegionPeer region, UUID id, boolean commit) {
-        return region.stateMachine().transactions().part(id) == null
-                ? CompletableFuture.completedFuture(null)
-                : propose(region, new Command.Finish(id, commit)).thenRun(recovered::increment);
+        private final RegionPeer region;
+        private final Command.Prepare part;
+
+        PartRecovery(RegionPeer region, Command.Prepare part) {
+            super(TransactionRecovery.this.loop, region.id());
+            this.region = region;
+            this.part = part;
+        }
+
+        @Override
+        protected void begin() {
+            if (!region.range().contains(part.anchor())) {
+                enter(
+                        State.QUERYING_ANCHOR,
+                        cluster.status(part.anchor(), part.id()),
+                        this::onStatus);
+            } else if (isCoordinated.test(part.id())) {
+                finish(false);
+            } else {
+                // An abort is always safe in the anchor region, where the log orders it with the
+                // decision.
+                end(false);
+            }
+        }
+
+        private void onStatus(TxnStatusResponse status) {
+            if (status.hasCommit()
+                    && region.stateMachine().transactions().part(part.id()) != null) {
+                end(status.getCommit());
+            } else {
+                finish(false);
+            }
+        }
+
+        private void end(boolean commit) {
+            enter(
+                    commit ? State.COMMITTING : State.ABORTING,
+                    propose(region, new Command.Finish(part.id(), commit)),
+                    _ -> {
+                        recovered.increment();
+                        finish(true);
+                    });
+        }
     }
 
     private static CompletableFuture<?> propose(RegionPeer region, Command command) {

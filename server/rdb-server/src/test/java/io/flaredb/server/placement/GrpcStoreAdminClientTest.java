@@ -11,7 +11,7 @@ import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionImplBase;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.server.region.ChangeRejectedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.stub.StreamObserver;

@@ -11,6 +11,7 @@ import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.control.ChangeFailedException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

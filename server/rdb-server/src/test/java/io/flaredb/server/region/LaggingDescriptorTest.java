@@ -8,6 +8,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.control.ChangeRejectedException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

@@ -8,6 +8,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.control.ChangeRejectedException;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;

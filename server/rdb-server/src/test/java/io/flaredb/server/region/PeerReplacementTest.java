@@ -10,6 +10,8 @@ import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Set;

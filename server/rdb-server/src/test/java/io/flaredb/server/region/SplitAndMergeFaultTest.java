@@ -21,6 +21,8 @@ import io.flaredb.proto.pd.RegionRecovery;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;

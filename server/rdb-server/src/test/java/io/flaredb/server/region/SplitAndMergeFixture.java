@@ -12,6 +12,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.MergePhase;
 import java.nio.file.Path;

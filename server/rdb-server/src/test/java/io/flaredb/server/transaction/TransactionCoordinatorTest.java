@@ -59,7 +59,7 @@ class TransactionCoordinatorTest {
                 ReadPool reads = new ReadPool(TaskScheduler.SYSTEM, ReadLimits.DEFAULT);
                 TransactionCoordinator coordinator =
                         new TransactionCoordinator(
-                                TaskScheduler.SYSTEM,
+                                node.controlLoop(),
                                 node.engine(),
                                 reads,
                                 node::regions,

@@ -1,4 +1,4 @@
-package io.flaredb.server.region;
+package io.flaredb.server.control;
 
 import org.jspecify.annotations.Nullable;
 

@@ -1,4 +1,6 @@
-package io.flaredb.server.region;
+package io.flaredb.server.control;
+
+import org.jspecify.annotations.Nullable;
 
 /**
  * Indicates that a configuration change or leadership transfer started but did not succeed. It is
@@ -7,7 +9,7 @@ package io.flaredb.server.region;
 public final class ChangeFailedException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
-    public ChangeFailedException(String message, Throwable cause) {
+    public ChangeFailedException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }
 }

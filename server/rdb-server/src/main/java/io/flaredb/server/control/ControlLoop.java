@@ -1,0 +1,237 @@
+package io.flaredb.server.control;
+
+import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TaskScheduler;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs a store's control decisions one event at a time, like the event queue of Kafka's controller.
+ * State that only events use needs no lock.
+ *
+ * <p>An event must not wait for the disk or the network, because that would delay every region; see
+ * {@link #offload}. The sources of events bound the queue: administrative calls are limited, a
+ * procedure waits for one event, and notifications are coalesced. Thread-safe unless noted.
+ */
+public final class ControlLoop implements Executor, AutoCloseable {
+    private static final Logger log = LoggerFactory.getLogger(ControlLoop.class);
+
+    private final TaskScheduler scheduler;
+    private final ScheduledExecutorService thread;
+    private final Executor workers;
+    private final LogRateLimiter failureLog = new LogRateLimiter();
+    private final Set<CompletableFuture<?>> submitted = ConcurrentHashMap.newKeySet();
+    private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
+    private final Runnable recheck = coalesced(() -> waiters.forEach(Waiter::check));
+    private final AtomicLong handledEvents = new AtomicLong();
+    private volatile Consumer<Procedure.Transition> observer = each -> log.debug("{}", each);
+    private volatile boolean closed;
+
+    private record Waiter(BooleanSupplier condition, CompletableFuture<Boolean> met) {
+        void check() {
+            try {
+                if (condition.getAsBoolean()) {
+                    met.complete(true);
+                }
+            } catch (RuntimeException e) {
+                met.completeExceptionally(e);
+            }
+        }
+    }
+
+    public ControlLoop(TaskScheduler scheduler, String name) {
+        this.scheduler = scheduler;
+        this.thread = scheduler.newSerialExecutor(name);
+        this.workers = scheduler.virtualThreads(name + "-worker");
+    }
+
+    public TaskScheduler scheduler() {
+        return scheduler;
+    }
+
+    /** Queues an event. A closed loop drops it. */
+    @Override
+    public void execute(Runnable event) {
+        schedule(Duration.ZERO, event);
+    }
+
+    /** Queues an event after a delay, unless the result is cancelled first. */
+    public Future<?> schedule(Duration delay, Runnable event) {
+        try {
+            return thread.schedule(() -> handle(event), delay.toNanos(), TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException e) {
+            return CompletableFuture.failedFuture(e);
+        }
+    }
+
+    /** Repeats an event, also after it has thrown. Missed repetitions are skipped. */
+    public Future<?> repeat(Duration delay, Runnable event) {
+        return thread.scheduleWithFixedDelay(
+                () -> handle(event), delay.toNanos(), delay.toNanos(), TimeUnit.NANOSECONDS);
+    }
+
+    /** Returns a trigger that queues an event, unless it is already queued. */
+    public Runnable coalesced(Runnable event) {
+        AtomicBoolean queued = new AtomicBoolean();
+        return () -> {
+            if (queued.compareAndSet(false, true)) {
+                execute(() -> {
+                    queued.set(false);
+                    event.run();
+                });
+            }
+        };
+    }
+
+    private void handle(Runnable event) {
+        try {
+            if (!closed) {
+                handledEvents.incrementAndGet();
+                event.run();
+            }
+        } catch (RuntimeException | Error e) {
+            if (failureLog.isDue()) {
+                log.warn("a control event failed", e);
+            }
+        }
+    }
+
+    /**
+     * Starts an operation on the loop.
+     *
+     * @return its outcome, or a {@link ChangeFailedException} if the loop closes first. Dependent
+     *     stages must not block.
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> submit(
+            Supplier<CompletableFuture<T>> operation) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        submitted.add(result);
+        result.whenComplete((_, _) -> submitted.remove(result));
+        execute(() -> forward(Futures.started(operation), result));
+        if (closed) {
+            failSubmitted();
+        }
+        return result;
+    }
+
+    /** Runs blocking work on another thread. */
+    public <T extends @Nullable Object> CompletableFuture<T> offload(Supplier<T> work) {
+        return CompletableFuture.supplyAsync(work, workers);
+    }
+
+    public CompletableFuture<Void> offload(Runnable work) {
+        return CompletableFuture.runAsync(work, workers);
+    }
+
+    /** Returns a future that follows another, or fails with a {@link TimeoutException}. */
+    public <T extends @Nullable Object> CompletableFuture<T> within(
+            Duration timeout, CompletableFuture<T> future) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        Future<?> timer =
+                schedule(
+                        timeout,
+                        () ->
+                                result.completeExceptionally(
+                                        new TimeoutException(
+                                                "the change did not finish within " + timeout)));
+        result.whenComplete((_, _) -> timer.cancel(false));
+        forward(future, result);
+        return result;
+    }
+
+    private static <T extends @Nullable Object> void forward(
+            CompletableFuture<T> from, CompletableFuture<T> to) {
+        from.whenComplete((value, failure) -> {
+            if (failure == null) {
+                to.complete(value);
+            } else {
+                to.completeExceptionally(Futures.unwrap(failure));
+            }
+        });
+    }
+
+    /**
+     * Completes with true when a condition holds after a {@link #signal}, or with false after the
+     * timeout. Loop only.
+     */
+    public CompletableFuture<Boolean> until(Duration timeout, BooleanSupplier condition) {
+        Waiter waiter = new Waiter(condition, new CompletableFuture<>());
+        Future<?> timer =
+                schedule(
+                        timeout,
+                        () -> {
+                            waiter.check();
+                            waiter.met().complete(false);
+                        });
+        waiter.met()
+                .whenComplete((_, _) -> {
+                    waiters.remove(waiter);
+                    timer.cancel(false);
+                });
+        waiters.add(waiter); // before the check, so that no signal is missed
+        waiter.check();
+        return waiter.met();
+    }
+
+    /**
+     * Reports that a replica has changed or applied entries. Without waiters, it only reads a
+     * field.
+     */
+    public void signal() {
+        if (!waiters.isEmpty()) {
+            recheck.run();
+        }
+    }
+
+    public long handledEvents() {
+        return handledEvents.get();
+    }
+
+    /** Sends the transitions of all procedures to an observer instead of the debug log. */
+    public void observe(Consumer<Procedure.Transition> value) {
+        observer = value;
+    }
+
+    void report(Procedure.Transition transition) {
+        observer.accept(transition);
+    }
+
+    private void failSubmitted() {
+        submitted.forEach(each ->
+                each.completeExceptionally(
+                        new ChangeFailedException("the store is stopping", null)));
+    }
+
+    /**
+     * Waits for the running event, and drops all others. Procedures end as they would in a crash.
+     * Idempotent.
+     */
+    @Override
+    public void close() {
+        closed = true;
+        if (!thread.isShutdown()) {
+            thread.execute(thread::shutdownNow); // from here, it would interrupt the running event
+        }
+        thread.close();
+        failSubmitted();
+    }
+}

@@ -1,0 +1,88 @@
+package io.flaredb.server.control;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.rpc.TaskScheduler;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(60)
+class ControlLoopTest {
+    private static final Duration FOREVER = Duration.ofDays(1);
+
+    private final ControlLoop loop = new ControlLoop(TaskScheduler.SYSTEM, "control");
+
+    @AfterEach
+    void close() {
+        loop.close();
+    }
+
+    private void awaitQueuedEvents() {
+        loop.submit(() -> CompletableFuture.completedFuture(true)).join();
+    }
+
+    @Test
+    void checksAConditionAgainOnlyAfterASignal() {
+        AtomicBoolean condition = new AtomicBoolean();
+        var met = loop.submit(() -> loop.until(FOREVER, condition::get));
+        awaitQueuedEvents();
+        condition.set(true);
+        awaitQueuedEvents();
+        assertThat(met).isNotDone();
+
+        loop.signal();
+
+        assertThat(met.join()).isTrue();
+    }
+
+    @Test
+    void endsWaitsAfterTheirTimeout() {
+        assertThat(loop.submit(() -> loop.until(Duration.ZERO, () -> false)).join()).isFalse();
+        assertThatThrownBy(loop.within(Duration.ZERO, new CompletableFuture<Boolean>())::join)
+                .hasCauseInstanceOf(TimeoutException.class);
+    }
+
+    @Test
+    void repeatsAnEventThatThrows() throws InterruptedException {
+        CountDownLatch runs = new CountDownLatch(2);
+        loop.repeat(
+                Duration.ofMillis(1),
+                () -> {
+                    runs.countDown();
+                    throw new OutOfMemoryError("expected");
+                });
+        runs.await();
+    }
+
+    @Test
+    void queuesACoalescedEventOnce() {
+        AtomicInteger runs = new AtomicInteger();
+        Runnable trigger = loop.coalesced(runs::incrementAndGet);
+        loop.execute(() -> {
+            trigger.run();
+            trigger.run();
+        });
+        awaitQueuedEvents();
+        awaitQueuedEvents();
+        assertThat(runs).hasValue(1);
+    }
+
+    @Test
+    void closeFailsRunningAndLaterOperationsWithoutWaitingForTimers() {
+        var running = loop.submit(() -> loop.until(FOREVER, () -> false));
+        awaitQueuedEvents();
+
+        loop.close();
+
+        assertThatThrownBy(running::join).hasCauseInstanceOf(ChangeFailedException.class);
+        assertThatThrownBy(this::awaitQueuedEvents).hasCauseInstanceOf(ChangeFailedException.class);
+    }
+}
