@@ -1,0 +1,24 @@
+package io.flaredb.kv.simulation;
+
+/** The states that the fixed seed must reach, so that an idle simulation cannot pass. */
+enum RareState {
+    SPLIT,
+    SPLIT_BLOCKED_BY_LOCK,
+    MERGE,
+    MERGE_BLOCKED_BY_LOCK,
+    FROZEN_SOURCE_RELEASED,
+    STALE_STEP_IGNORED,
+    COMMIT_RECORD_INHERITED,
+    MULTI_REGION_COMMIT,
+    COMMIT_AFTER_ABORT,
+    DUPLICATE_AFTER_SPLIT,
+    DUPLICATE_AFTER_MERGE,
+    SESSION_EXPIRED,
+    KEY_EXPIRED,
+    EXPIRY_UNDER_LOCK,
+    DEADLINE_REBASED,
+    SNAPSHOT_WITH_LOCKS,
+    SNAPSHOT_SKIPPED_SPLIT,
+    SNAPSHOT_SKIPPED_MERGE,
+    CRASH_LOST_ENTRIES
+}
