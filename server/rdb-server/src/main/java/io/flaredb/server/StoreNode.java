@@ -48,6 +48,7 @@ import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvHandler;
+import io.flaredb.server.rpc.RegionService;
 import io.flaredb.server.stall.StallProbe;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
@@ -265,7 +266,13 @@ public final class StoreNode implements AutoCloseable {
      * @return 0 if the store has joined. Otherwise, the number of stores that bootstrap is still
      *     waiting for; the caller must retry.
      */
-    public synchronized int join(PdClient pd, ClusterClient client, String address) {
+    public int join(PdClient pd, ClusterClient client, String address) {
+        return join(pd, client, address, StoreTransport.grpc(engine, pd, options, this::fail));
+    }
+
+    /** Like {@link #join(PdClient, ClusterClient, String)}, with another transport. */
+    public synchronized int join(
+            PdClient pd, ClusterClient client, String address, StoreTransport.Factory transport) {
         // A disk may have been mounted over the directory since the last attempt.
         engine.checkDirectoryNotReplaced();
         StoreIdentity stored = identity;
@@ -317,6 +324,8 @@ public final class StoreNode implements AutoCloseable {
         cluster = client;
         runtime =
                 StoreRuntime.of(
+                        loop,
+                        transport,
                         dataDir,
                         address,
                         engine,
@@ -497,6 +506,12 @@ public final class StoreNode implements AutoCloseable {
                 .toList();
     }
 
+    /** Creates the service for region administration. */
+    public RegionService newRegionService() {
+        return new RegionService(
+                loop, router, confChanges(), membershipVerifier(), rangeChanges(), engine);
+    }
+
     public ControlLoop controlLoop() {
         return loop;
     }
@@ -629,7 +644,7 @@ public final class StoreNode implements AutoCloseable {
         return current == null ? null : current.regions();
     }
 
-    private StoreRuntime requireRuntime() {
+    StoreRuntime requireRuntime() {
         StoreRuntime current = runtime;
         if (current == null) {
             throw new IllegalStateException("the store has not joined a cluster yet");

@@ -5,14 +5,12 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
-import io.flaredb.raft.RaftOptions;
-import io.flaredb.raft.RaftTiming;
-import io.flaredb.raft.group.JRaftHost;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.expiry.DeadlineSource;
 import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.expiry.KeyDeadlineSource;
@@ -22,7 +20,6 @@ import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseDeadlineSource;
 import io.flaredb.server.lease.LeaseMonitor;
-import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.ServiceDirectory;
@@ -33,10 +30,11 @@ import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RangeChangeCoordinator;
-import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaFlusher;
+import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.server.region.ReplicaReconciler;
+import io.flaredb.server.region.StoreAdminClient;
 import io.flaredb.server.stall.StallDetector;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.storage.engine.StorageEngine;
@@ -57,6 +55,7 @@ import org.slf4j.LoggerFactory;
 record StoreRuntime(
         RaftHost host,
         PeerRegistry regions,
+        ReplicaLifecycle lifecycle,
         ConfChangeCoordinator confChanges,
         RangeChangeCoordinator rangeChanges,
         MembershipVerifier verifier,
@@ -76,6 +75,8 @@ record StoreRuntime(
      * @param incarnation the value with which this process registered
      */
     static StoreRuntime of(
+            ControlLoop loop,
+            StoreTransport.Factory transports,
             Path dataDir,
             String address,
             StorageEngine engine,
@@ -92,32 +93,12 @@ record StoreRuntime(
             Consumer<Throwable> onFatal) {
         StoreAddressCache addresses = new StoreAddressCache();
         addresses.update(pd.stores(self.clusterId()));
-        JRaftHost host =
-                JRaftHost.open(
-                        engine,
-                        new RaftOptions(
-                                self.clusterId(),
-                                self.storeId(),
-                                RaftTiming.of(options.electionTimeout()),
-                                options.snapshotCount()),
-                        addresses,
-                        options.environment().channelCredentials(),
-                        onFatal);
-        host.publishMetrics(options.environment());
-        host.adaptTo(options.environment().condition());
+        StoreTransport transport = transports.open(self, addresses);
+        RaftHost host = transport.raft();
         HeartbeatScheduler heartbeats =
                 new HeartbeatScheduler(
                         options.environment().scheduler(), options.heartbeatInterval());
-        GrpcStoreAdminClient storeAdmin =
-                new GrpcStoreAdminClient(
-                        addresses,
-                        options.environment().channelCredentials(),
-                        () -> addresses.update(pd.stores(self.clusterId())),
-                        self.clusterId(),
-                        self.storeId(),
-                        region ->
-                                engine.approximateSizesBytes(
-                                                List.of(RegionDescriptors.rangeOf(region)))[0]);
+        StoreAdminClient storeAdmin = transport.admin();
         ConfChangeCoordinator confChanges =
                 new ConfChangeCoordinator(
                         storeAdmin,
@@ -125,6 +106,7 @@ record StoreRuntime(
                         options.electionTimeout());
         PeerRegistry regions =
                 new PeerRegistry(
+                        loop,
                         engine,
                         self.storeId(),
                         host,
@@ -135,21 +117,25 @@ record StoreRuntime(
                             onRegionChanged(region, confChanges, heartbeats);
                         },
                         onFatal);
-        MembershipVerifier verifier = new MembershipVerifier(self.storeId(), regions, storeAdmin);
+        ReplicaLifecycle lifecycle =
+                new ReplicaLifecycle(loop, engine, self.storeId(), regions, onFatal);
+        MembershipVerifier verifier =
+                new MembershipVerifier(loop, self.storeId(), regions, lifecycle, storeAdmin);
         RangeChangeCoordinator rangeChanges =
                 new RangeChangeCoordinator(
                         engine,
                         regions,
                         (parent, key) -> allocateChild(pd, self, parent, key),
-                        new ReplicaFlusher(engine, self.storeId(), regions, storeAdmin),
+                        new ReplicaFlusher(loop, engine, self.storeId(), regions, storeAdmin),
                         new ReplicaReconciler(
+                                loop,
                                 regions,
                                 verifier,
                                 storeAdmin,
                                 key -> pd.region(self.clusterId(), key)));
         StallDetector stallDetector = new StallDetector(engine, regions::all, confChanges);
         RegionRecoverer recoverer =
-                new RegionRecoverer(engine, regions, options.environment().clock());
+                new RegionRecoverer(engine, regions, lifecycle, options.environment());
         BanDetector banDetector =
                 new BanDetector(dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
         HeartbeatTask heartbeatTask =
@@ -179,6 +165,7 @@ record StoreRuntime(
         return new StoreRuntime(
                 host,
                 regions,
+                lifecycle,
                 confChanges,
                 rangeChanges,
                 verifier,
@@ -243,10 +230,15 @@ record StoreRuntime(
         heartbeats.trigger();
     }
 
+    private void onRegionsChanged(List<RegionPeer> changed) {
+        lifecycle.followLog();
+        rangeChanges.continueMerges();
+    }
+
     /** Starts the replicas and the heartbeats. */
     void start() {
         expiry.start();
-        regions.startAll();
+        regions.startAll(this::onRegionsChanged);
         rangeChanges.start();
         heartbeats.start(heartbeatTask);
         compactor.start();
@@ -281,7 +273,7 @@ record StoreRuntime(
 
     /** Stops the replicas. */
     void close() {
-        rangeChanges.close();
+        lifecycle.close();
         expiry.close();
         compactor.close();
         regions.close();

@@ -24,7 +24,6 @@ import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.rpc.KvService;
-import io.flaredb.server.rpc.RegionService;
 import io.flaredb.server.rpc.StoreService;
 import io.flaredb.server.rpc.WatchService;
 import io.grpc.BindableService;
@@ -363,15 +362,7 @@ public final class StoreServer implements AutoCloseable {
                 int missingStores = node.join(pd, cluster, address().toString());
                 if (missingStores == 0) {
                     server.add(checkingTargetHost(node.replication(), address()));
-                    server.add(
-                            checkingTargetHost(
-                                    new RegionService(
-                                            node.router(),
-                                            node.confChanges(),
-                                            node.membershipVerifier(),
-                                            node.rangeChanges(),
-                                            node.engine()),
-                                    address()));
+                    server.add(checkingTargetHost(node.newRegionService(), address()));
                     server.add(
                             checkingTargetHost(
                                     new StoreService(

@@ -13,8 +13,10 @@ import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /** Calls a node's request handler without a transport, as an embedded store does. */
 public final class DirectCalls {
@@ -99,5 +101,14 @@ public final class DirectCalls {
                 .setRegionId(region.id().value())
                 .setRegionEpoch(region.descriptor().getEpoch())
                 .build();
+    }
+
+    /** Waits for a future, and throws its failure without a wrapper. */
+    public static <T extends @Nullable Object> T resultOf(CompletableFuture<T> future) {
+        try {
+            return future.join();
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof RuntimeException cause ? cause : e;
+        }
     }
 }

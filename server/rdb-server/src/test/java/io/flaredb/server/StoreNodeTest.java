@@ -1,5 +1,6 @@
 package io.flaredb.server;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -311,9 +312,9 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             assertThatThrownBy(() ->
-                            node.router()
-                                    .createReplica(
-                                            pd.clusterId, REMOTE_REGION, LOCAL_PEER, 1L << 50))
+                            resultOf(
+                                    TestStores.lifecycleOf(node)
+                                            .create(REMOTE_REGION, LOCAL_PEER, 1L << 50)))
                     .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has insufficient space for");
             assertThat(node.regions()).isEmpty();
@@ -329,20 +330,21 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             long sizeBytes = node.engine().stats().freeDiskBytes() * 2 / 3;
-            node.router().createReplica(pd.clusterId, first, LOCAL_PEER, sizeBytes);
+            resultOf(TestStores.lifecycleOf(node).create(first, LOCAL_PEER, sizeBytes));
             assertThatThrownBy(() ->
-                            node.router()
-                                    .createReplica(pd.clusterId, second, LOCAL_PEER, sizeBytes))
+                            resultOf(
+                                    TestStores.lifecycleOf(node)
+                                            .create(second, LOCAL_PEER, sizeBytes)))
                     .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has insufficient space for");
 
-            node.router().destroyReplica(pd.clusterId, first, LOCAL_PEER);
-            node.router().createReplica(pd.clusterId, second, LOCAL_PEER, sizeBytes);
+            resultOf(TestStores.lifecycleOf(node).remove(first, LOCAL_PEER));
+            resultOf(TestStores.lifecycleOf(node).create(second, LOCAL_PEER, sizeBytes));
         }
     }
 
     private void assertInvalidReplica(StoreNode node, Region region, Peer self) {
-        assertThatThrownBy(() -> node.router().createReplica(pd.clusterId, region, self, 0))
+        assertThatThrownBy(() -> resultOf(TestStores.lifecycleOf(node).create(region, self, 0)))
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
@@ -356,12 +358,12 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             node.join(pd, FakeClusterClient.of(node), "a:1");
             assertThatThrownBy(() ->
-                            node.router()
-                                    .createReplica(
-                                            pd.clusterId,
-                                            first.toBuilder().clearPeers().build(),
-                                            other,
-                                            0))
+                            resultOf(
+                                    TestStores.lifecycleOf(node)
+                                            .create(
+                                                    first.toBuilder().clearPeers().build(),
+                                                    other,
+                                                    0)))
                     .isInstanceOf(ChangeRejectedException.class);
             node.start();
             assertThat(node.regionOf(Bytes.utf8("k")).self()).isEqualTo(first.getPeers(0));

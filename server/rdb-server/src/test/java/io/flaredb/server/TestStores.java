@@ -7,8 +7,9 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.server.rpc.RegionService;
+import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.storage.StorageOptions;
 import io.grpc.ServerInterceptors;
 import java.nio.file.Path;
@@ -88,13 +89,7 @@ public final class TestStores implements AutoCloseable {
         running.put(id, new Running(node, server, loops));
         node.join(pd, FakeClusterClient.of(node), server.address().toString());
         server.add(() -> ServerInterceptors.intercept(node.replication(), snapshots));
-        server.add(
-                new RegionService(
-                        node.router(),
-                        node.confChanges(),
-                        node.membershipVerifier(),
-                        node.rangeChanges(),
-                        node.engine()));
+        server.add(node.newRegionService());
         node.start();
         return node;
     }
@@ -183,5 +178,13 @@ public final class TestStores implements AutoCloseable {
     public void close() {
         running.values().forEach(Running::close);
         running.clear();
+    }
+
+    public static ReplicaLifecycle lifecycleOf(StoreNode node) {
+        return node.requireRuntime().lifecycle();
+    }
+
+    public static PeerRegistry registryOf(StoreNode node) {
+        return node.requireRuntime().regions();
     }
 }

@@ -2,6 +2,7 @@ package io.flaredb.server.apply;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvStateMachine;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -23,6 +24,7 @@ public final class ChecksumWorker implements AutoCloseable {
     private static final int MAX_CONCURRENT = 2;
 
     private final ChecksumFunction function;
+    private final Executor threads;
     private final Consumer<Throwable> onFatal;
     private final Semaphore permits = new Semaphore(MAX_CONCURRENT);
     private volatile boolean closed;
@@ -38,8 +40,10 @@ public final class ChecksumWorker implements AutoCloseable {
      *
      * @param onFatal called if a computation detects corruption
      */
-    public ChecksumWorker(StorageEngine engine, Consumer<Throwable> onFatal) {
+    public ChecksumWorker(
+            TaskScheduler scheduler, StorageEngine engine, Consumer<Throwable> onFatal) {
         this(
+                scheduler,
                 (region, range, cancelled, executor) ->
                         engine.replicas()
                                 .checksum(
@@ -51,8 +55,10 @@ public final class ChecksumWorker implements AutoCloseable {
                 onFatal);
     }
 
-    ChecksumWorker(ChecksumFunction function, Consumer<Throwable> onFatal) {
+    ChecksumWorker(
+            TaskScheduler scheduler, ChecksumFunction function, Consumer<Throwable> onFatal) {
         this.function = function;
+        this.threads = scheduler.platformThreads("region-checksum");
         this.onFatal = onFatal;
     }
 
@@ -93,11 +99,7 @@ public final class ChecksumWorker implements AutoCloseable {
 
     private CompletableFuture<RegionChecksum> tryCompute(RegionId region, KeyRange range) {
         try {
-            return function.compute(
-                    region,
-                    range,
-                    () -> closed,
-                    task -> Thread.ofPlatform().daemon().name("region-checksum").start(task));
+            return function.compute(region, range, () -> closed, threads);
         } catch (RuntimeException | Error e) { // failing to start a thread must not stop apply
             return CompletableFuture.failedFuture(new ConsistencyCheckException(e.toString()));
         }

@@ -35,6 +35,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final RegionClock clock;
     private final SnapshotPins pins;
     private final Neighbors neighbors;
+    private final Runnable onApplied;
     private final long lastIndexAtStart;
     private final KvStateMachine.AdminHandler admin = new StoreAdminHandler();
 
@@ -91,7 +92,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             ChecksumWorker worker,
             RegionClock clock,
             SnapshotPins pins,
-            Neighbors neighbors) {
+            Neighbors neighbors,
+            Runnable onApplied) {
+        this.onApplied = onApplied;
         this.neighbors = neighbors;
         this.pins = pins;
         this.engine = engine;
@@ -128,7 +131,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             }
             decoded.add(new KvStateMachine.CommittedEntry(entry.index(), command));
         }
-        return kv.apply(decoded, admin);
+        List<ApplyResult> applied = kv.apply(decoded, admin);
+        onApplied.run();
+        return applied;
     }
 
     @Override

@@ -506,23 +506,21 @@ public final class HeartbeatTask implements Runnable {
             }
         } else if (order >= 0 && verifying.add(peer.id())) {
             // The versions are equal if the peer was removed while it was receiving a snapshot.
-            Thread.ofVirtual().name("verify-removal").start(() -> removeIfConfirmed(peer, fromPd));
+            removeIfConfirmed(peer, fromPd);
         }
     }
 
     /** PD's descriptor is only a hint. The region's other replicas must confirm the removal. */
     private void removeIfConfirmed(RegionPeer peer, Region fromPd) {
-        try {
-            regions.remove(verifier.confirmRemoval(peer, fromPd), peer.self());
-        } catch (RuntimeException e) {
-            if (unconfirmedLog.isDue()) {
-                log.warn(
-                        "the placement driver no longer lists this store in region {}: {}",
-                        peer.id(),
-                        e.getMessage());
-            }
-        } finally {
-            verifying.remove(peer.id());
-        }
+        verifier.remove(fromPd, peer.self())
+                .whenComplete((_, failure) -> {
+                    verifying.remove(peer.id());
+                    if (failure != null && unconfirmedLog.isDue()) {
+                        log.warn(
+                                "the placement driver no longer lists this store in region {}: {}",
+                                peer.id(),
+                                failure.getMessage());
+                    }
+                });
     }
 }

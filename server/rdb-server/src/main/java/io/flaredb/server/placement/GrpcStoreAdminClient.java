@@ -14,9 +14,8 @@ import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.rpc.RpcChannel;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.control.ChangeRejectedException;
-import io.flaredb.server.region.MembershipVerifier;
-import io.flaredb.server.region.ReplicaFlusher;
 import io.flaredb.server.region.StoreAdminClient;
 import io.flaredb.storage.RegionId;
 import io.grpc.ChannelCredentials;
@@ -24,6 +23,9 @@ import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.ToLongFunction;
@@ -32,20 +34,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Calls other stores to create, destroy and query replicas. Calls are rare, so each opens its own
  * connection.
- *
- * @param refresh updates the address cache, which may not contain a new store yet
- * @param clusterId the cluster that both stores must belong to
- * @param ownStoreId the store that makes the calls
- * @param sizeBytes estimates the size of a region
  */
-public record GrpcStoreAdminClient(
-        StoreAddressCache stores,
-        ChannelCredentials credentials,
-        Runnable refresh,
-        long clusterId,
-        long ownStoreId,
-        ToLongFunction<Region> sizeBytes)
-        implements StoreAdminClient, MembershipVerifier.MembershipSource, ReplicaFlusher.Remote {
+public final class GrpcStoreAdminClient implements StoreAdminClient {
+    private static final int MAX_CONCURRENT_QUERIES = 8;
     private static final long QUERY_TIMEOUT_SECONDS = 3;
     private static final long CALL_TIMEOUT_SECONDS = 30;
 
@@ -55,32 +46,79 @@ public record GrpcStoreAdminClient(
      */
     private static final int MAX_RESPONSE_BYTES = 64 * 1024;
 
+    private final Executor threads;
+    private final StoreAddressCache stores;
+    private final ChannelCredentials credentials;
+    private final Runnable refresh;
+    private final long clusterId;
+    private final long ownStoreId;
+    private final ToLongFunction<Region> sizeBytes;
+    private final Semaphore queries = new Semaphore(MAX_CONCURRENT_QUERIES, true);
+
+    /**
+     * Creates a client.
+     *
+     * @param refresh updates the address cache, which may not contain a new store yet
+     * @param sizeBytes estimates the size of a region; may block
+     */
+    public GrpcStoreAdminClient(
+            ServerEnvironment environment,
+            StoreAddressCache stores,
+            Runnable refresh,
+            long clusterId,
+            long ownStoreId,
+            ToLongFunction<Region> sizeBytes) {
+        this.threads = environment.scheduler().virtualThreads("store-admin");
+        this.stores = stores;
+        this.credentials = environment.channelCredentials();
+        this.refresh = refresh;
+        this.clusterId = clusterId;
+        this.ownStoreId = ownStoreId;
+        this.sizeBytes = sizeBytes;
+    }
+
     @Override
-    public void createReplica(Region region, Peer peer) {
-        CreateReplicaRequest request =
+    public CompletableFuture<?> createReplica(Region region, Peer peer) {
+        var request =
                 CreateReplicaRequest.newBuilder()
                         .setClusterId(clusterId)
                         .setRegion(region)
                         .setPeer(peer)
-                        .setLeaderStoreId(ownStoreId)
-                        .setApproximateSizeBytes(sizeBytes.applyAsLong(region))
-                        .build();
-        call(peer.getStoreId(), stub -> stub.createReplica(request));
+                        .setLeaderStoreId(ownStoreId);
+        return start(
+                peer.getStoreId(),
+                stub ->
+                        stub.createReplica(
+                                request.setApproximateSizeBytes(sizeBytes.applyAsLong(region))
+                                        .build()));
     }
 
     @Override
-    public void destroyReplica(Region region, Peer peer) {
+    public CompletableFuture<?> destroyReplica(Region region, Peer peer) {
         DestroyReplicaRequest request =
                 DestroyReplicaRequest.newBuilder()
                         .setClusterId(clusterId)
                         .setRegion(region)
                         .setPeer(peer)
                         .build();
-        call(peer.getStoreId(), stub -> stub.destroyReplica(request));
+        return start(peer.getStoreId(), stub -> stub.destroyReplica(request));
     }
 
     @Override
-    public GetMembershipResponse membership(long storeId, long regionId) {
+    public CompletableFuture<GetMembershipResponse> membership(long storeId, long regionId) {
+        return CompletableFuture.supplyAsync(
+                () -> {
+                    queries.acquireUninterruptibly();
+                    try {
+                        return queryMembership(storeId, regionId);
+                    } finally {
+                        queries.release();
+                    }
+                },
+                threads);
+    }
+
+    private GetMembershipResponse queryMembership(long storeId, long regionId) {
         if (addressOf(storeId) == null) {
             return GetMembershipResponse.getDefaultInstance();
         }
@@ -98,32 +136,32 @@ public record GrpcStoreAdminClient(
     }
 
     @Override
-    public void flush(RegionId region, Peer peer, long index) {
+    public CompletableFuture<?> flush(RegionId region, Peer peer, long index) {
         var request =
                 FlushReplicaRequest.newBuilder()
                         .setClusterId(clusterId)
                         .setRegionId(region.value())
                         .setPeer(peer)
                         .setIndex(index);
-        call(peer.getStoreId(), stub -> stub.flushReplica(request.build()));
+        return start(peer.getStoreId(), stub -> stub.flushReplica(request.build()));
     }
 
     @Override
-    public boolean hasResponded(ChangeRejectedException failure) {
+    public boolean hasResponded(Throwable failure) {
         return isRejection(Status.fromThrowable(failure));
     }
 
-    /** Returns the banned stores that another store knows, or none if it has no cached address. */
-    public List<Long> lostStores(long storeId) {
+    @Override
+    public CompletableFuture<List<Long>> lostStores(long storeId) {
         if (stores.of(storeId) == null) {
-            return List.of();
+            return CompletableFuture.completedFuture(List.of());
         }
         GetLostStoresRequest request =
                 GetLostStoresRequest.newBuilder()
                         .setClusterId(clusterId)
                         .setStoreId(storeId)
                         .build();
-        return call(
+        return start(
                 storeId,
                 stub ->
                         FlareStoreGrpc.newBlockingStub(stub.getChannel())
@@ -137,6 +175,10 @@ public record GrpcStoreAdminClient(
             refresh.run();
         }
         return stores.of(storeId);
+    }
+
+    private <T> CompletableFuture<T> start(long storeId, Function<FlareRegionBlockingStub, T> rpc) {
+        return CompletableFuture.supplyAsync(() -> call(storeId, rpc), threads);
     }
 
     private <T> T call(long storeId, Function<FlareRegionBlockingStub, T> rpc) {

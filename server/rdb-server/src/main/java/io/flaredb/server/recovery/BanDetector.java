@@ -11,6 +11,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.LongFunction;
@@ -35,7 +38,7 @@ public final class BanDetector {
     private final Path dataDir;
     private final long storeId;
     private final PeerRegistry regions;
-    private final LongFunction<List<Long>> lostStoresKnownTo;
+    private final LongFunction<CompletableFuture<List<Long>>> lostStoresKnownTo;
     private final Consumer<Throwable> onFatal;
     private final AtomicBoolean checking = new AtomicBoolean();
     private volatile List<Long> lostStores = List.of();
@@ -43,13 +46,13 @@ public final class BanDetector {
     /**
      * Creates the detector.
      *
-     * @param lostStoresKnownTo queries the store with the given ID; may block or throw
+     * @param lostStoresKnownTo queries the store with the given ID
      */
     public BanDetector(
             Path dataDir,
             long storeId,
             PeerRegistry regions,
-            LongFunction<List<Long>> lostStoresKnownTo,
+            LongFunction<CompletableFuture<List<Long>>> lostStoresKnownTo,
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
         this.storeId = storeId;
@@ -86,22 +89,13 @@ public final class BanDetector {
      */
     public void checkBeforeStart(List<Region> stored) {
         AtomicBoolean banned = new AtomicBoolean();
-        List<Thread> queries =
-                otherStores(stored.stream().flatMap(region -> region.getPeersList().stream()))
-                        .stream()
-                        .map(id ->
-                                Thread.ofVirtual()
-                                        .name("ban-check")
-                                        .start(() -> {
-                                            if (reportsBan(id)) {
-                                                banned.set(true);
-                                            }
-                                        }))
-                        .toList();
-        long deadlineNanos = System.nanoTime() + START_CHECK_TIMEOUT.toNanos();
-        for (Thread query : queries) {
-            Uninterruptibles.joinUninterruptibly(
-                    query, Duration.ofNanos(Math.max(0, deadlineNanos - System.nanoTime())));
+        List<Long> others =
+                otherStores(stored.stream().flatMap(region -> region.getPeersList().stream()));
+        try {
+            Uninterruptibles.getUninterruptibly(
+                    query(others, () -> banned.set(true)), START_CHECK_TIMEOUT);
+        } catch (ExecutionException | TimeoutException e) {
+            log.debug("not all stores reported the lost stores", e);
         }
         if (banned.get()) {
             throw recordBan();
@@ -131,17 +125,8 @@ public final class BanDetector {
         if (unresponsive.isEmpty() || !checking.compareAndSet(false, true)) {
             return;
         }
-        Thread.ofVirtual()
-                .name("ban-check")
-                .start(() -> {
-                    try {
-                        if (unresponsive.stream().anyMatch(this::reportsBan)) {
-                            onFatal.accept(recordBan());
-                        }
-                    } finally {
-                        checking.set(false);
-                    }
-                });
+        query(unresponsive, () -> onFatal.accept(recordBan()))
+                .whenComplete((_, _) -> checking.set(false));
     }
 
     private static Stream<Peer> unresponsivePeers(RegionPeer replica) {
@@ -153,16 +138,17 @@ public final class BanDetector {
         return peers.filter(peer -> ids.contains(peer.getId()));
     }
 
-    private boolean reportsBan(long otherStoreId) {
-        try {
-            return lostStoresKnownTo.apply(otherStoreId).contains(storeId);
-        } catch (RuntimeException e) {
-            log.debug(
-                    "store {} did not report the lost stores",
-                    Long.toUnsignedString(otherStoreId),
-                    e);
-            return false;
-        }
+    private CompletableFuture<?> query(List<Long> stores, Runnable onBan) {
+        Consumer<List<Long>> check =
+                lost -> {
+                    if (lost.contains(storeId)) {
+                        onBan.run();
+                    }
+                };
+        return CompletableFuture.allOf(
+                stores.stream()
+                        .map(id -> lostStoresKnownTo.apply(id).thenAccept(check))
+                        .toArray(CompletableFuture<?>[]::new));
     }
 
     private DataDirectoryUnusableException recordBan() {

@@ -10,6 +10,7 @@ import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -18,10 +19,12 @@ import io.flaredb.proto.region.ReplicaState;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.engine.StorageEngine;
@@ -32,6 +35,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -49,14 +53,22 @@ public final class RegionRecoverer {
 
     private final StorageEngine engine;
     private final PeerRegistry regions;
+    private final ReplicaLifecycle lifecycle;
+    private final Executor threads;
     private final TimeSource clock;
     private final AtomicBoolean running = new AtomicBoolean();
     private final LogRateLimiter failureLog = new LogRateLimiter();
 
-    public RegionRecoverer(StorageEngine engine, PeerRegistry regions, TimeSource clock) {
+    public RegionRecoverer(
+            StorageEngine engine,
+            PeerRegistry regions,
+            ReplicaLifecycle lifecycle,
+            ServerEnvironment environment) {
         this.engine = engine;
         this.regions = regions;
-        this.clock = clock;
+        this.lifecycle = lifecycle;
+        this.threads = environment.scheduler().virtualThreads("region-recovery");
+        this.clock = environment.clock();
     }
 
     /**
@@ -123,15 +135,13 @@ public final class RegionRecoverer {
         }
         List<RegionRecovery> pending =
                 recoveries.stream().filter(recovery -> !isDone(recovery)).toList();
-        Thread.ofVirtual()
-                .name("region-recovery")
-                .start(() -> {
-                    try {
-                        pending.forEach(this::tryRecover);
-                    } finally {
-                        running.set(false);
-                    }
-                });
+        threads.execute(() -> {
+            try {
+                pending.forEach(this::tryRecover);
+            } finally {
+                running.set(false);
+            }
+        });
     }
 
     private boolean isDone(RegionRecovery recovery) {
@@ -145,12 +155,16 @@ public final class RegionRecoverer {
         try {
             removeMergedInto(recovery.getRegion());
             if (recovery.getParentRegionId() != 0) {
-                regions.reinstateChild(recovery.getRegion(), () -> extendLog(id, recovery));
+                lifecycle
+                        .reinstateChild(recovery.getRegion(), () -> extendLog(id, recovery))
+                        .join();
             } else {
-                regions.reinstate(
-                        recovery.getRegion(),
-                        recovery.hasSource() ? recovery.getSource() : null,
-                        () -> extendLog(id, recovery));
+                lifecycle
+                        .reinstate(
+                                recovery.getRegion(),
+                                recovery.hasSource() ? recovery.getSource() : null,
+                                () -> extendLog(id, recovery))
+                        .join();
             }
             log.warn(
                     "region {}: unsafe recovery made this store the only replica{}; new versions are above {}",
@@ -162,7 +176,7 @@ public final class RegionRecoverer {
                 log.warn(
                         "region {}: unsafe recovery failed and will be retried: {}",
                         id,
-                        e.getMessage());
+                        Futures.unwrap(e).getMessage());
             }
         }
     }
@@ -257,7 +271,7 @@ public final class RegionRecoverer {
                     && RegionEpochs.compareRanges(other.descriptor(), planned) < 0
                     && RegionDescriptors.rangeOf(planned)
                             .contains(other.range().startInclusive())) {
-                regions.removeMerged(other);
+                lifecycle.removeMerged(other).join();
             }
         }
     }

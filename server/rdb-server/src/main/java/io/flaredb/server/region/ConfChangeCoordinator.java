@@ -14,6 +14,7 @@ import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -234,7 +235,7 @@ public final class ConfChangeCoordinator {
      * depend on a missing voter.
      */
     private void createAndAddVoter(RegionPeer region, Region before, Peer joining) {
-        storeAdmin.createReplica(before, joining);
+        join(storeAdmin.createReplica(before, joining));
         for (int attempts = 1; ; attempts++) {
             long startNanos = System.nanoTime();
             try {
@@ -268,7 +269,7 @@ public final class ConfChangeCoordinator {
     /** Probes the store with {@code createReplica}, which is idempotent. */
     private boolean probeStore(Region before, Peer joining) {
         try {
-            storeAdmin.createReplica(before, joining);
+            join(storeAdmin.createReplica(before, joining));
             return true;
         } catch (ChangeRejectedException | IllegalArgumentException e) {
             return false;
@@ -537,7 +538,7 @@ public final class ConfChangeCoordinator {
 
     private void destroyQuietly(Region region, Peer removed) {
         try {
-            storeAdmin.destroyReplica(region, removed);
+            join(storeAdmin.destroyReplica(region, removed));
         } catch (RuntimeException e) {
             // The peer is no longer a member. Its store will detect that and destroy the replica.
             log.info(
@@ -616,5 +617,13 @@ public final class ConfChangeCoordinator {
 
     private static String messageOf(Throwable failure) {
         return failure.getMessage() == null ? failure.toString() : failure.getMessage();
+    }
+
+    private static void join(CompletableFuture<?> call) {
+        try {
+            call.join();
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof RuntimeException cause ? cause : e;
+        }
     }
 }

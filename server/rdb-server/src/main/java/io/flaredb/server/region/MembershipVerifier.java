@@ -5,28 +5,19 @@ import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
-import io.flaredb.raft.RaftFailure;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.storage.RegionId;
-import java.util.ArrayDeque;
-import java.util.HashSet;
+import java.time.Duration;
 import java.util.List;
-import java.util.Queue;
-import java.util.Set;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.concurrent.CompletableFuture;
 
 /**
- * Confirms with a region's Raft group that a replica on this store should be created or deleted. A
+ * Creates or deletes a replica on this store once the region's Raft group confirms the change. A
  * request or the placement driver's metadata is only a reason to check, because either may be
- * wrong. Methods block. Thread-safe.
+ * wrong. Thread-safe. The documented exceptions fail the futures.
  */
 public final class MembershipVerifier {
-    private static final Logger log = LoggerFactory.getLogger(MembershipVerifier.class);
 
     /** The placement driver rejects a descriptor with more peers. */
     static final int MAX_PEERS = 100;
@@ -35,30 +26,24 @@ public final class MembershipVerifier {
     private static final long MAX_EPOCH = 1L << 32;
     private static final long MAX_ID = 1L << 62;
 
-    /** Each query opens a connection. */
-    private static final int MAX_CONCURRENT_QUERIES = 8;
-
     /** Shorter than the deadline of a query. */
-    private static final long LEADER_CONFIRMATION_SECONDS = 2;
+    private static final Duration LEADER_CONFIRMATION_TIMEOUT = Duration.ofSeconds(2);
 
     private final long storeId;
     private final PeerRegistry regions;
-    private final MembershipSource otherStores;
-    private final Semaphore queries = new Semaphore(MAX_CONCURRENT_QUERIES, true);
+    private final ControlLoop loop;
+    private final ReplicaLifecycle lifecycle;
+    private final StoreAdminClient otherStores;
     private volatile boolean decommissioning;
 
-    /** Queries the replicas on other stores. */
-    public interface MembershipSource {
-        /**
-         * Returns a store's view of a region. The response has no region if the store has no
-         * replica of it, or if the store was removed or replaced.
-         *
-         * @throws RuntimeException if the store does not respond or cannot provide a view
-         */
-        GetMembershipResponse membership(long storeId, long regionId);
-    }
-
-    public MembershipVerifier(long storeId, PeerRegistry regions, MembershipSource otherStores) {
+    public MembershipVerifier(
+            ControlLoop loop,
+            long storeId,
+            PeerRegistry regions,
+            ReplicaLifecycle lifecycle,
+            StoreAdminClient otherStores) {
+        this.loop = loop;
+        this.lifecycle = lifecycle;
         this.storeId = storeId;
         this.regions = regions;
         this.otherStores = otherStores;
@@ -76,13 +61,17 @@ public final class MembershipVerifier {
      * @throws ChangeRejectedException if the store is starting or stopping
      * @throws RegionException if the replica is not a member yet
      */
-    public GetMembershipResponse describe(long requestStoreId, long regionId) {
+    public CompletableFuture<GetMembershipResponse> describe(long requestStoreId, long regionId) {
+        return loop.submit(() -> viewOf(requestStoreId, regionId));
+    }
+
+    private CompletableFuture<GetMembershipResponse> viewOf(long requestStoreId, long regionId) {
         checkStore(requestStoreId);
         regions.checkRunning();
         RegionPeer replica = regions.find(new RegionId(regionId));
         GetMembershipResponse.Builder view = GetMembershipResponse.newBuilder();
         if (replica == null) {
-            return view.build();
+            return CompletableFuture.completedFuture(view.build());
         }
         // Read in the order in which a new peer passes the stages, so that it cannot be missed.
         Peer joining = replica.joiningPeer();
@@ -91,48 +80,54 @@ public final class MembershipVerifier {
         } else {
             view.setJoining(joining);
         }
-        if (replica.isLeader()) {
-            addLeaderView(replica, view);
-        }
-        replica.committedVoters()
-                .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
-        return view.setRegion(replica.descriptor()).build();
+        return addLeaderView(replica, view)
+                .handle((_, _) -> {
+                    replica.committedVoters()
+                            .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
+                    return view.setRegion(replica.descriptor()).build();
+                });
     }
 
-    private static void addLeaderView(RegionPeer leader, GetMembershipResponse.Builder view) {
-        try {
-            leader.group()
-                    .catchUp()
-                    .copy()
-                    .orTimeout(LEADER_CONFIRMATION_SECONDS, TimeUnit.SECONDS)
-                    .join();
-            leader.group()
-                    .voters()
-                    .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
-            view.setConfirmedLeader(true);
-        } catch (CompletionException | RaftFailure e) {
-            log.debug("region {}: leadership was not confirmed", leader.id(), e);
+    private CompletableFuture<?> addLeaderView(
+            RegionPeer replica, GetMembershipResponse.Builder view) {
+        if (!replica.isLeader()) {
+            return CompletableFuture.completedFuture(null);
         }
+        return loop.within(LEADER_CONFIRMATION_TIMEOUT, replica.group().catchUp())
+                .thenRunAsync(
+                        () -> {
+                            replica.group()
+                                    .voters()
+                                    .forEach(voter ->
+                                            view.addVoters(RegionDescriptors.protoPeer(voter)));
+                            view.setConfirmedLeader(true);
+                        },
+                        loop);
     }
 
     /**
-     * Confirms that a region's leader is adding a peer on this store. If the store has an older
-     * replica of the region, also confirms that replica's removal. A peer that is already a member
-     * has missed a split, and is created at once.
+     * Creates a replica if the region's leader confirms that it is adding the peer. If the store
+     * has an older replica of the region, also confirms that replica's removal. A peer that is
+     * already a member has missed a split, and is created at once.
      *
-     * @return the descriptor from which to create the replica, or null if it exists already
      * @throws IllegalArgumentException if the region or the peer is invalid
      * @throws ChangeRejectedException if the group does not confirm the change
      */
-    public @Nullable Region confirmAddition(Region region, Peer peer, long leaderStoreId) {
+    public CompletableFuture<?> create(
+            Region region, Peer peer, long leaderStoreId, long sizeBytes) {
+        return loop.submit(() -> confirmAddition(region, peer, leaderStoreId, sizeBytes));
+    }
+
+    private CompletableFuture<?> confirmAddition(
+            Region region, Peer peer, long leaderStoreId, long sizeBytes) {
         validate(region, peer);
         RegionPeer existing = regions.find(new RegionId(region.getId()));
         if (existing != null && existing.self().equals(peer)) {
-            return null;
+            return CompletableFuture.completedFuture(null);
         }
         if (region.getEpoch().getVersion() > 1 && region.getPeersList().contains(peer)) {
-            createMissing(region.getId(), peer, leaderStoreId);
-            return null;
+            return query(leaderStoreId, region.getId())
+                    .thenCompose(view -> createMissing(view, region.getId(), peer, leaderStoreId));
         }
         if (decommissioning) {
             throw new ChangeRejectedException(
@@ -140,10 +135,20 @@ public final class MembershipVerifier {
                             .formatted(Long.toUnsignedString(storeId)),
                     null);
         }
-        GetMembershipResponse view = query(leaderStoreId, region.getId());
-        if (view == null
-                || !view.getJoining().equals(peer)
-                || view.getRegion().getId() != region.getId()) {
+        return query(leaderStoreId, region.getId())
+                .thenCompose(view -> {
+                    checkIsJoining(view, region, peer, leaderStoreId);
+                    Region confirmed = view.getRegion();
+                    return (existing == null
+                                    ? CompletableFuture.completedFuture(confirmed)
+                                    : confirmRemoval(existing, confirmed))
+                            .thenCompose(_ -> lifecycle.create(confirmed, peer, sizeBytes));
+                });
+    }
+
+    private void checkIsJoining(
+            GetMembershipResponse view, Region region, Peer peer, long leaderStoreId) {
+        if (!view.getJoining().equals(peer) || view.getRegion().getId() != region.getId()) {
             throw new ChangeRejectedException(
                     "store %s has not confirmed that it is adding peer %s to region %s; check that it is reachable from this store"
                             .formatted(
@@ -153,16 +158,11 @@ public final class MembershipVerifier {
                     null);
         }
         validate(view.getRegion(), peer);
-        if (existing != null) {
-            confirmRemoval(existing, view.getRegion());
-        }
-        return view.getRegion();
     }
 
-    private void createMissing(long regionId, Peer peer, long senderStoreId) {
-        GetMembershipResponse view = query(senderStoreId, regionId);
-        if (view == null
-                || view.getRegion().getId() != regionId
+    private CompletableFuture<?> createMissing(
+            GetMembershipResponse view, long regionId, Peer peer, long senderStoreId) {
+        if (view.getRegion().getId() != regionId
                 || !view.getRegion().getPeersList().contains(peer)) {
             throw new ChangeRejectedException(
                     "store %s has not confirmed that peer %s is a member"
@@ -172,18 +172,25 @@ public final class MembershipVerifier {
                     null);
         }
         validate(view.getRegion(), peer);
-        regions.createMissing(view.getRegion(), peer);
+        return lifecycle.createMissing(view.getRegion(), peer);
     }
 
-    /**
-     * Returns whether a replica of {@code hint} confirms that a merge has ended the region of
-     * {@code replica}.
-     */
-    boolean confirmMerged(RegionPeer replica, Region hint) {
-        return supersedes(hint, replica)
-                && hint.getPeersList().stream()
-                        .map(peer -> query(peer.getStoreId(), hint.getId()))
-                        .anyMatch(view -> view != null && supersedes(view.getRegion(), replica));
+    /** Deletes a replica if a peer of {@code hint} confirms that a merge has ended its region. */
+    CompletableFuture<?> removeIfMerged(RegionPeer replica, Region hint) {
+        CompletableFuture<Boolean> merged = CompletableFuture.completedFuture(false);
+        for (Peer peer : supersedes(hint, replica) ? hint.getPeersList() : List.<Peer>of()) {
+            merged =
+                    merged.thenCompose(known ->
+                            known
+                                    ? CompletableFuture.completedFuture(true)
+                                    : query(peer.getStoreId(), hint.getId())
+                                            .thenApply(
+                                                    view -> supersedes(view.getRegion(), replica)));
+        }
+        return merged.thenCompose(known ->
+                known
+                        ? lifecycle.removeMerged(replica).thenApply(_ -> true)
+                        : CompletableFuture.completedFuture(false));
     }
 
     /** A region keeps its start key for as long as it exists. */
@@ -194,19 +201,22 @@ public final class MembershipVerifier {
     }
 
     /**
-     * Confirms the removal that a request reports.
+     * Deletes the replica of a peer, if it exists and the group confirms the reported removal.
      *
-     * @return a descriptor without the peer, or null if this store does not have the peer
      * @throws IllegalArgumentException if the request is invalid or older than the replica
      * @throws ChangeRejectedException if the group does not confirm the removal
      */
-    public @Nullable Region confirmRemoval(Region reported, Peer peer) {
+    public CompletableFuture<?> remove(Region reported, Peer peer) {
+        return loop.submit(() -> removeIfConfirmed(reported, peer));
+    }
+
+    private CompletableFuture<?> removeIfConfirmed(Region reported, Peer peer) {
         validate(reported, peer);
         RegionPeer replica = regions.find(new RegionId(reported.getId()));
         if (replica == null || !replica.self().equals(peer)) {
-            return null;
+            return CompletableFuture.completedFuture(null);
         }
-        PeerRegistry.checkOmits(reported, peer);
+        ReplicaLifecycle.checkOmits(reported, peer);
         if (RegionEpochs.comparePeers(reported, replica.descriptor()) < 0) {
             throw new IllegalArgumentException(
                     "conf_version is %d, but the replica of region %s already has %d"
@@ -215,94 +225,30 @@ public final class MembershipVerifier {
                                     replica.id(),
                                     replica.descriptor().getEpoch().getConfVersion()));
         }
-        return confirmRemoval(replica, reported);
+        return confirmRemoval(replica, reported)
+                .thenCompose(confirmed -> lifecycle.remove(confirmed, peer));
     }
 
-    /**
-     * Confirms that a replica is no longer a member. The evidence must come from a peer in the
-     * replica's own configuration, or from a peer that one of those names. The only replica of a
-     * region therefore never qualifies.
-     *
-     * @param hint a descriptor from an untrusted source. Its leader is accepted as evidence only if
-     *     the replica has no leader and none of the peers that it knows exists any longer.
-     * @return the group's descriptor, without the replica
-     * @throws ChangeRejectedException if there is no such evidence
-     */
-    public Region confirmRemoval(RegionPeer replica, Region hint) {
-        Set<Long> seen = new HashSet<>(Set.of(storeId));
-        Queue<Long> stores = new ArrayDeque<>();
-        enqueue(replica.descriptor().getPeersList(), seen, stores);
-        enqueue(
-                replica.committedVoters().stream().map(RegionDescriptors::protoPeer).toList(),
-                seen,
-                stores);
-        boolean allGone = !stores.isEmpty();
-        while (!stores.isEmpty()) {
-            GetMembershipResponse view = query(stores.remove(), replica.id().value());
-            allGone &= view != null && !view.hasRegion();
-            if (view != null) {
-                if (showsRemoval(view, replica)) {
-                    return accept(view, replica);
-                }
-                enqueue(view.getRegion().getPeersList(), seen, stores);
-            }
-        }
-        if (allGone && replica.state().leader() == null) {
-            enqueue(hint.getPeersList(), seen, stores);
-            for (long store : stores) {
-                GetMembershipResponse view = query(store, replica.id().value());
-                if (view != null && view.getConfirmedLeader() && showsRemoval(view, replica)) {
-                    return accept(view, replica);
-                }
-            }
-        }
-        throw new ChangeRejectedException(
-                "keeping peer %s of region %s because no other replica confirms its removal"
-                        .formatted(Long.toUnsignedString(replica.self().getId()), replica.id()),
-                null);
+    /** Returns the group's descriptor, without the replica. */
+    private CompletableFuture<Region> confirmRemoval(RegionPeer replica, Region hint) {
+        return new RemovalCheck(loop, otherStores, replica, hint)
+                .start()
+                .thenApply(evidence -> {
+                    if (evidence.getConfirmedLeader()) {
+                        lifecycle.markRemovalConfirmed(replica);
+                    }
+                    return evidence.getRegion();
+                });
     }
 
-    private static Region accept(GetMembershipResponse evidence, RegionPeer replica) {
-        if (evidence.getConfirmedLeader()) {
-            replica.markRemovalConfirmed();
-        }
-        return evidence.getRegion();
-    }
-
-    private static void enqueue(List<Peer> peers, Set<Long> seen, Queue<Long> stores) {
-        for (Peer peer : peers) {
-            if (seen.size() <= 2 * MAX_PEERS && seen.add(peer.getStoreId())) {
-                stores.add(peer.getStoreId());
-            }
-        }
-    }
-
-    /**
-     * A follower's view counts only if it is newer than the replica's. The current leader's view
-     * also counts at the same epoch, which is the case after it has abandoned adding the peer.
-     */
-    private static boolean showsRemoval(GetMembershipResponse view, RegionPeer replica) {
-        Region region = view.getRegion();
-        Peer self = replica.self();
-        int order = RegionEpochs.comparePeers(region, replica.descriptor());
-        return region.getId() == replica.id().value()
-                && (order > 0 || (order == 0 && view.getConfirmedLeader()))
-                && !region.getPeersList().contains(self)
-                && !view.getVotersList().contains(self)
-                && !view.getJoining().equals(self);
-    }
-
-    /** Returns null if the store provides no view. */
-    private @Nullable GetMembershipResponse query(long store, long regionId) {
-        queries.acquireUninterruptibly();
-        try {
-            return otherStores.membership(store, regionId);
-        } catch (RuntimeException e) {
-            log.debug("membership query to store {} failed", Long.toUnsignedString(store), e);
-            return null;
-        } finally {
-            queries.release();
-        }
+    /** Completes on the loop, with an empty view if the store provides none. */
+    private CompletableFuture<GetMembershipResponse> query(long store, long regionId) {
+        return otherStores
+                .membership(store, regionId)
+                .handleAsync(
+                        (view, failure) ->
+                                failure == null ? view : GetMembershipResponse.getDefaultInstance(),
+                        loop);
     }
 
     private void validate(Region region, Peer peer) {

@@ -4,7 +4,6 @@ import com.google.common.base.Suppliers;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
-import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupListener;
@@ -13,19 +12,17 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.log.RaftLogEditor;
-import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.FailPoint;
-import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
-import io.flaredb.storage.raftlog.HardState;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
@@ -33,72 +30,49 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import org.slf4j.event.Level;
 
 /**
- * Owns the replicas on this store. Thread-safe. Creating and removing replicas is serialized and
- * blocks on the disk.
+ * Holds the replicas on this store, and reports their changes to the control loop. {@link
+ * ReplicaLifecycle} decides which replicas exist. Thread-safe.
  */
 public final class PeerRegistry {
     private static final Logger log = LoggerFactory.getLogger(PeerRegistry.class);
-    private static final LogBurstLimiter REMOVAL_LOG =
-            new LogBurstLimiter(log, Level.INFO, "replica removals");
 
     /** At this version, the descriptor lists the bootstrap configuration. */
     private static final long FIRST_CONF_VERSION = 1;
 
-    private static final long MAX_REGION_BYTES = 1L << 60;
-
-    private final TimeSource clock;
+    private final ControlLoop loop;
     private final ElapsedClock elapsed;
     private final StorageEngine engine;
     private final long storeId;
     private final RaftHost host;
     private final HistoryRetention historyRetention;
     private final Consumer<RegionPeer> onChange;
-    private final Consumer<Throwable> onFatal;
     private final ChecksumWorker checksumWorker;
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
     private final ProposalLimiter proposalLimiter;
-    // Guarded by this.
-    private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
-    private volatile Runnable changeListener = () -> {};
 
     /** The regions that this store leads, by start key. Rebuilt on the first use after a change. */
     private volatile Supplier<NavigableMap<Bytes, RegionPeer>> leaders =
             Collections::emptyNavigableMap;
 
-    private boolean running; // guarded by this
+    private final Set<RegionPeer> childrenToStart = ConcurrentHashMap.newKeySet();
+    private final Set<RegionPeer> changed = ConcurrentHashMap.newKeySet();
+    private final Runnable reportChanges;
+    private volatile @Nullable Consumer<List<RegionPeer>> listener; // null unless running
 
-    /**
-     * Makes a split atomic for overlap checks. An apply thread cannot take the monitor, whose
-     * holder may be waiting for it.
-     */
+    /** Makes a split atomic for overlap checks. */
     private final Object splitLock = new Object();
-
-    /** The estimated size of the snapshot that a new replica is about to receive. */
-    private record PendingSnapshot(RegionPeer peer, long bytes, long sinceNanos) {
-        /** A leader that intends to send the snapshot makes contact within this time. */
-        private static final long LEADER_CONTACT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
-
-        long pendingBytes(long nowNanos) {
-            boolean needsSnapshot =
-                    peer.metadata().isMembershipAssumed()
-                            && peer.metadata().snapshotInstallCount() == 0;
-            boolean isRecent = nowNanos - sinceNanos < LEADER_CONTACT_TIMEOUT_NANOS;
-            return needsSnapshot && (isRecent || peer.state().leader() != null) ? bytes : 0;
-        }
-    }
 
     /**
      * Creates an empty registry.
@@ -106,9 +80,10 @@ public final class PeerRegistry {
      * @param host runs the Raft groups
      * @param onChange called on a replica's apply thread when its leader, range or configuration
      *     changes; must not block
-     * @param onFatal called if removing a replica fails or a consistency check detects corruption
+     * @param onFatal called if a consistency check detects corruption
      */
     public PeerRegistry(
+            ControlLoop loop,
             StorageEngine engine,
             long storeId,
             RaftHost host,
@@ -116,7 +91,8 @@ public final class PeerRegistry {
             TimeSource clock,
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
-        this.clock = clock;
+        this.loop = loop;
+        this.reportChanges = loop.coalesced(this::deliverChanges);
         this.elapsed = new ElapsedClock(clock);
         this.engine = engine;
         this.storeId = storeId;
@@ -124,14 +100,18 @@ public final class PeerRegistry {
         this.proposalLimiter = new ProposalLimiter(host.newProposalExecutor());
         this.historyRetention = historyRetention;
         this.onChange = onChange;
-        this.onFatal = onFatal;
-        this.checksumWorker = new ChecksumWorker(engine, onFatal);
+
+        this.checksumWorker = new ChecksumWorker(loop.scheduler(), engine, onFatal);
     }
 
-    /** Starts the stored replicas, and completes any interrupted removals. */
-    public synchronized void startAll() {
+    /**
+     * Starts the stored replicas, and completes any interrupted removals. Blocks.
+     *
+     * @param onLoop from now on, receives the replicas that have changed
+     */
+    public void startAll(Consumer<List<RegionPeer>> onLoop) {
         // All replicas are registered first, because a replayed split or merge involves two.
-        Map.copyOf(engine.regions())
+        new HashMap<>(engine.regions())
                 .forEach((id, stored) -> {
                     Region descriptor = RegionDescriptors.parse(id, stored);
                     Peer self = RegionDescriptors.peerOn(descriptor, storeId);
@@ -140,15 +120,16 @@ public final class PeerRegistry {
                     } else if (self == null
                             || engine.replicas().isBeingDestroyed(id)
                             || engine.applyState(id).mergePhase() == MergePhase.MERGED) {
-                        destroyData(peer(descriptor, Peer.getDefaultInstance()));
+                        destroyData(newPeer(descriptor, Peer.getDefaultInstance()));
                     } else {
-                        RegionPeer stopped = peer(descriptor, self);
+                        RegionPeer stopped = newPeer(descriptor, self);
                         stopped.metadata().publishBounds();
                         peers.put(id, stopped);
                     }
                 });
         List.copyOf(peers.values()).forEach(this::start);
-        running = true;
+        listener = onLoop;
+        reportChanges.run();
     }
 
     private boolean isUnflushedChild(RegionId id, Region descriptor) {
@@ -158,7 +139,7 @@ public final class PeerRegistry {
                 && engine.replicas().log(id).snapshot() != null;
     }
 
-    private RegionPeer peer(Region descriptor, Peer self) {
+    RegionPeer newPeer(Region descriptor, Peer self) {
         return new RegionPeer(
                 engine,
                 descriptor,
@@ -224,70 +205,7 @@ public final class PeerRegistry {
         }
     }
 
-    /**
-     * Creates an empty replica that waits for the region's leader. It replaces an older replica of
-     * the region that is no longer a member. Idempotent. The caller must have confirmed the
-     * addition with {@link MembershipVerifier}.
-     *
-     * @param region the leader's descriptor
-     * @param self the new peer
-     * @param sizeBytes the approximate size of the region
-     * @throws IllegalArgumentException if the replica is invalid or conflicts with an existing one
-     * @throws ChangeRejectedException if the store is stopping, lacks disk space, or has not
-     *     started its stored replicas, which may include this region
-     */
-    public synchronized void create(Region region, Peer self, long sizeBytes) {
-        checkRunning();
-        if (sizeBytes < 0 || sizeBytes > MAX_REGION_BYTES) {
-            throw new IllegalArgumentException(
-                    "approximate_size_bytes is %s; the maximum is %d"
-                            .formatted(Long.toUnsignedString(sizeBytes), MAX_REGION_BYTES));
-        }
-        if (self.getStoreId() != storeId) {
-            throw new IllegalArgumentException(
-                    "peer %s belongs to store %s, but this is store %s"
-                            .formatted(
-                                    Long.toUnsignedString(self.getId()),
-                                    Long.toUnsignedString(self.getStoreId()),
-                                    Long.toUnsignedString(storeId)));
-        }
-        RegionPeer created = peer(withPeer(region, self), self);
-        validate(created);
-        if (!region.getPeersList().contains(self)) {
-            created.metadata().assumeMembership(region);
-        }
-        checkNoOverlap(created);
-        RegionPeer existing = peers.get(created.id());
-        if (existing != null && existing.self().equals(self)) {
-            return;
-        }
-        if (existing != null) {
-            checkReplaceable(existing, region);
-            destroy(existing);
-        }
-        // The estimate includes deleted data, so this check is conservative. A snapshot that does
-        // not fit would be retried repeatedly and block other configuration changes.
-        long otherPendingBytes =
-                peers.values().stream()
-                        .map(other -> pendingSnapshots.get(other.id()))
-                        .mapToLong(
-                                other -> other == null ? 0 : other.pendingBytes(clock.nanoTime()))
-                        .sum();
-        try {
-            engine.replicas().checkSpaceFor(sizeBytes + otherPendingBytes);
-        } catch (NotWritableException e) {
-            throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
-        }
-        discardSeed(created.id());
-        FailPoint.CREATING.reached();
-        engine.putRegion(created.id(), created.descriptor().toByteArray());
-        FailPoint.CREATED.reached();
-        pendingSnapshots.put(
-                created.id(), new PendingSnapshot(created, sizeBytes, clock.nanoTime()));
-        start(created);
-    }
-
-    private void checkNoOverlap(RegionPeer created) {
+    void checkNoOverlap(RegionPeer created) {
         synchronized (splitLock) {
             for (RegionPeer existing : peers.values()) {
                 if (!existing.id().equals(created.id()) && ownsKeysIn(existing, created.range())) {
@@ -305,64 +223,11 @@ public final class PeerRegistry {
                 || !replica.stateMachine().bounds().range().intersect(range).isEmpty();
     }
 
-    /** A crash during a split can leave a seeded log without a descriptor. */
-    private void discardSeed(RegionId id) {
-        if (engine.replicas().log(id).snapshot() != null) {
-            engine.replicas().discard(id);
-        }
-    }
-
-    /**
-     * Creates a member of a region whose split this store has skipped. It fetches its data from any
-     * replica before it votes.
-     *
-     * @throws IllegalArgumentException if it overlaps a replica, or may have voted before
-     */
-    synchronized void createMissing(Region region, Peer self) {
-        checkRunning();
-        RegionPeer created = peer(region, self);
-        validate(created);
-        checkNoOverlap(created);
-        if (peers.containsKey(created.id()) || engine.replicas().hasTombstone(created.id())) {
-            throw new IllegalArgumentException(
-                    "this store has or had a replica of region " + created.id());
-        }
-        discardSeed(created.id());
-        engine.replicas().log(created.id()).save(new HardState(RaftLogEditor.SEED_TERM, ""));
-        engine.replicas().requireSnapshot(created.id());
-        engine.putRegion(created.id(), region.toByteArray());
-        start(created);
-    }
-
-    /** Removes the replica of a region that a merge has ended, unless its target still needs it. */
-    public synchronized void removeMerged(RegionPeer source) {
-        if (running && peers.get(source.id()) == source && !isNeededByTarget(source)) {
-            destroy(source);
-        }
-    }
-
-    /**
-     * The target's replica reads the source when it applies the merge. During an install, its phase
-     * is unknown.
-     */
-    private boolean isNeededByTarget(RegionPeer source) {
-        return source.mergePhase() == MergePhase.FROZEN
-                && peers.values().stream()
-                        .filter(left ->
-                                left.range().endExclusive().equals(source.range().startInclusive()))
-                        .anyMatch(left -> {
-                            long generation = engine.replicas().generation(left.id());
-                            return left.mergePhase() == MergePhase.PREPARED
-                                    || engine.replicas().isInstalling(left.id())
-                                    || generation != engine.replicas().generation(left.id());
-                        });
-    }
-
     /**
      * Returns whether a region's right neighbor on this store may be a child that has never had a
      * leader.
      */
-    boolean hasLeaderlessChild(RegionPeer parent) {
+    public boolean hasLeaderlessChild(RegionPeer parent) {
         Bytes end = parent.range().endExclusive();
         return !end.isEmpty()
                 && peers.values().stream()
@@ -387,7 +252,7 @@ public final class PeerRegistry {
         @Override
         public void split(Region descriptor, long index, Runnable commit) {
             RegionId id = new RegionId(descriptor.getId());
-            runAsync("region-split", () -> RangeChangeProposer.announceCommit(replica));
+            loop.execute(replica.proposer()::announceCommit);
             Peer self =
                     engine.replicas().hasTombstone(id)
                             ? null
@@ -411,14 +276,15 @@ public final class PeerRegistry {
                 engine.replicas().destroy(id, RegionDescriptors.rangeOf(descriptor));
                 return;
             }
-            RegionPeer child = peer(descriptor, self);
+            RegionPeer child = newPeer(descriptor, self);
             child.clock().resetTo(engine.applyState(id).regionTimeMillis());
             child.pins().inherit(replica.pins(), child.range());
             synchronized (splitLock) {
                 peers.put(id, child);
             }
             replica.metadata().publishBounds(); // before the child can accept a write
-            runAsync("region-split", () -> startChild(child));
+            childrenToStart.add(child);
+            reportChanges.run();
         }
 
         @Override
@@ -441,155 +307,20 @@ public final class PeerRegistry {
         }
     }
 
-    private synchronized void startChild(RegionPeer child) {
-        if (running && peers.get(child.id()) == child) {
-            start(child);
-        }
-    }
-
-    /**
-     * Replaces a region's replica with the only peer of a new descriptor, for an unsafe recovery.
-     * The descriptor is stored last, so an interrupted call leaves the old peer and can be
-     * repeated.
-     *
-     * @param source the replica whose data and log the new peer takes over, or null to start empty
-     * @param extendLog prepares the log for the new peer, while no replica of the region is running
-     * @throws ChangeRejectedException if the store is not running or the source is not usable
-     */
-    public synchronized void reinstate(
-            Region descriptor, @Nullable Peer source, Runnable extendLog) {
-        checkRunning();
-        Peer self = descriptor.getPeers(0);
-        Region stored = descriptor;
-        RegionPeer recovered = peer(descriptor, self);
-        validate(recovered);
-        RegionPeer existing = peers.get(recovered.id());
-        if (existing != null
-                && (isNeededByTarget(existing) || existing.mergePhase() == MergePhase.MERGED)) {
-            throw new ChangeRejectedException("its left neighbor must finish a merge first", null);
-        }
-        if (source == null) {
-            checkNoOverlap(recovered);
-            if (existing != null) {
-                destroy(existing);
-            }
-            discardSeed(recovered.id());
-            extendLog.run();
-        } else if (existing != null && existing.self().equals(source)) {
-            stopAndRun(existing, extendLog);
-            stored = existing.metadata().toStored(descriptor);
-        } else {
-            throw new ChangeRejectedException(
-                    "this store does not have peer " + Long.toUnsignedString(source.getId()), null);
-        }
-        FailPoint.RECOVERY_LOGGED.reached();
-        engine.putRegion(recovered.id(), stored.toByteArray());
-        FailPoint.RECOVERY_STORED.reached();
-        start(peer(stored, self));
-    }
-
-    /**
-     * Like {@link #reinstate}, for a region whose keys a recovered parent has left on this store.
-     * The parent's log may have contained the split.
-     *
-     * @throws IllegalArgumentException while the parent still owns the keys
-     */
-    public synchronized void reinstateChild(Region descriptor, Runnable extendLog) {
-        RegionPeer child = peer(descriptor, descriptor.getPeers(0));
-        checkNoOverlap(child);
-        engine.replicas().flush(); // the parent must not take the keys back in a restart
-        RegionPeer existing = peers.get(child.id());
-        reinstate(descriptor, existing == null ? null : existing.self(), extendLog);
-    }
-
-    /** Stops a replica and edits its log. Restarts the replica if that fails. */
-    private void stopAndRun(RegionPeer replica, Runnable edit) {
-        replica.remove();
-        try {
-            if (engine.replicas().isInstalling(replica.id())) {
-                throw new ChangeRejectedException("the replica has an incomplete snapshot", null);
-            }
-            edit.run();
-        } catch (RuntimeException e) {
-            start(peer(replica.metadata().toStored(replica.descriptor()), replica.self()));
-            throw e;
-        }
-    }
-
     /** Rejects a request while the registry may not contain all stored replicas. */
-    public synchronized void checkRunning() {
-        if (!running) {
+    public void checkRunning() {
+        if (listener == null) {
             throw new ChangeRejectedException("this store is starting or stopping", null);
         }
     }
 
-    /** Validates a replica before it is stored. An invalid one would prevent every restart. */
-    private void validate(RegionPeer created) {
-        created.metadata().peers(); // rejects IDs that are 0
-        if (created.range().isEmpty()) {
-            throw new IllegalArgumentException(
-                    "region %s: start_key must be below end_key".formatted(created.id()));
-        }
-        if (!created.self().equals(RegionDescriptors.peerOn(created.descriptor(), storeId))) {
-            throw new IllegalArgumentException(
-                    "region %s has another peer on this store".formatted(created.id()));
-        }
+    boolean isChildToStart(RegionPeer peer) {
+        return childrenToStart.contains(peer);
     }
 
-    private static void checkReplaceable(RegionPeer existing, Region region) {
-        boolean member = region.getPeersList().contains(existing.self());
-        boolean older = RegionEpochs.comparePeers(region, existing.descriptor()) < 0;
-        if (member || older || isVoter(existing, region)) {
-            throw new IllegalArgumentException(
-                    "region %s already has peer %s on this store"
-                            .formatted(
-                                    existing.id(), Long.toUnsignedString(existing.self().getId())));
-        }
-    }
-
-    /**
-     * Returns whether the replica is a committed voter that {@code region} may omit only because
-     * that descriptor is stale.
-     */
-    private static boolean isVoter(RegionPeer existing, Region region) {
-        return !existing.isRemovalConfirmed()
-                && existing.committedVoters().contains(RegionDescriptors.raftPeer(existing.self()))
-                && RegionEpochs.comparePeers(region, existing.descriptor()) <= 0;
-    }
-
-    /**
-     * Removes a replica and its data, unless the replica belongs to a different peer. Idempotent.
-     * The caller must have confirmed the removal with {@link MembershipVerifier}.
-     *
-     * @param region the leader's descriptor
-     * @param target the peer to remove
-     * @throws IllegalArgumentException if the descriptor lists the peer, or the peer has since
-     *     become a voter
-     */
-    public synchronized void remove(Region region, Peer target) {
-        checkOmits(region, target);
-        RegionPeer existing = peers.get(new RegionId(region.getId()));
-        if (existing != null && existing.self().equals(target) && running) {
-            if (isVoter(existing, region)) {
-                throw new IllegalArgumentException(
-                        "peer %s is a voter in region %s"
-                                .formatted(Long.toUnsignedString(target.getId()), existing.id()));
-            }
-            destroy(existing);
-        }
-    }
-
-    static void checkOmits(Region region, Peer target) {
-        if (region.getPeersList().contains(target)) {
-            throw new IllegalArgumentException(
-                    "peer %s is a member of region %s"
-                            .formatted(
-                                    Long.toUnsignedString(target.getId()),
-                                    Long.toUnsignedString(region.getId())));
-        }
-    }
-
-    private void start(RegionPeer peer) {
+    /** Registers a replica and starts its group. Blocks. */
+    void start(RegionPeer peer) {
+        childrenToStart.remove(peer);
         peer.metadata().publishBounds();
         Region region = peer.descriptor();
         RaftConfiguration initial =
@@ -605,7 +336,8 @@ public final class PeerRegistry {
                         checksumWorker,
                         peer.clock(),
                         peer.pins(),
-                        new LocalNeighbors(peer));
+                        new LocalNeighbors(peer),
+                        loop::signal);
         peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
@@ -630,11 +362,6 @@ public final class PeerRegistry {
                 });
     }
 
-    /** Sets an action that follows every call of {@code onChange}. */
-    void setChangeListener(Runnable listener) {
-        changeListener = listener;
-    }
-
     /** Returns the region that contains a key, or null if this store does not lead it. */
     public @Nullable RegionPeer findLed(Bytes key) {
         Map.Entry<Bytes, RegionPeer> floor = leaders.get().floorEntry(key);
@@ -656,37 +383,31 @@ public final class PeerRegistry {
         if (!peer.hasStarted()) {
             return; // the start is reported as a change
         }
-        if (!peer.descriptor().getPeersList().contains(peer.self())) {
-            runAsync("region-removal", () -> onRemoved(peer));
-        }
+
         leaders = Suppliers.memoize(this::indexLeaders);
         var _ = peer.tenure(); // ends the previous one
         onChange.accept(peer);
-        changeListener.run();
-        for (RegionPeer source : peers.values()) {
-            if (source != peer && source.mergePhase() == MergePhase.MERGED) {
-                FailPoint.MERGE_APPLIED.reached();
-                runAsync("region-removal", () -> removeMerged(source));
-            }
+        changed.add(peer);
+        reportChanges.run();
+        loop.signal();
+    }
+
+    private void deliverChanges() {
+        Consumer<List<RegionPeer>> current = listener;
+        if (current != null) {
+            List<RegionPeer> batch = List.copyOf(changed);
+            batch.forEach(changed::remove);
+            current.accept(batch);
         }
     }
 
-    /** Called when the log has removed this peer from the region. */
-    private synchronized void onRemoved(RegionPeer peer) {
-        if (running && peers.get(peer.id()) == peer) {
-            destroy(peer);
-        }
-    }
-
-    private void destroy(RegionPeer peer) {
-        if (peer.mergePhase() != MergePhase.MERGED) {
-            REMOVAL_LOG.log(
-                    "removing peer {} of region {} from this store",
-                    Long.toUnsignedString(peer.self().getId()),
-                    peer.id());
-        }
+    void unregister(RegionPeer peer) {
         peers.remove(peer.id());
-        pendingSnapshots.remove(peer.id());
+        childrenToStart.remove(peer);
+    }
+
+    /** Stops an unregistered replica and deletes its data. Blocks. */
+    void destroy(RegionPeer peer) {
         peer.remove();
         destroyData(peer);
     }
@@ -695,29 +416,12 @@ public final class PeerRegistry {
         engine.replicas().destroy(peer.id(), peer.range());
     }
 
-    private void runAsync(String name, Runnable work) {
-        Thread.ofVirtual()
-                .name(name)
-                .start(() -> {
-                    try {
-                        work.run();
-                    } catch (RuntimeException | Error e) {
-                        onFatal.accept(e);
-                    }
-                });
-    }
-
     /**
-     * Stops creating, removing and checking replicas. The caller must then close the Raft host, and
-     * finally the engine, which waits for running checks.
+     * Stops checking replicas. The caller must then close the Raft host, and finally the engine,
+     * which waits for running checks.
      */
-    public synchronized void close() {
-        running = false;
+    public void close() {
+        listener = null;
         checksumWorker.close();
-    }
-
-    private static Region withPeer(Region region, Peer peer) {
-        List<Peer> existing = region.getPeersList();
-        return existing.contains(peer) ? region : region.toBuilder().addPeers(peer).build();
     }
 }

@@ -12,9 +12,6 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -23,7 +20,7 @@ import org.slf4j.event.Level;
  * Splits and merges the regions that this store leads. A region runs one split, merge or
  * configuration change at a time. Thread-safe.
  */
-public final class RangeChangeCoordinator implements AutoCloseable {
+public final class RangeChangeCoordinator {
     private static final Logger log = LoggerFactory.getLogger(RangeChangeCoordinator.class);
     private static final LogBurstLimiter CHANGE_LOG =
             new LogBurstLimiter(log, Level.INFO, "splits and merges");
@@ -39,9 +36,6 @@ public final class RangeChangeCoordinator implements AutoCloseable {
     private final ReplicaFlusher flusher;
     private final ReplicaReconciler reconciler;
     private final MergeCoordinator merges;
-    private final ScheduledExecutorService timer =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("range-changes").factory());
 
     /** Approves a split and allocates the IDs of its child. May block. */
     @FunctionalInterface
@@ -75,24 +69,12 @@ public final class RangeChangeCoordinator implements AutoCloseable {
      * started.
      */
     public void start() {
-        regions.setChangeListener(merges::sweep);
-        schedule(merges::sweep, MERGE_SWEEP_MILLIS);
-        schedule(reconciler::sweep, RECONCILE_MILLIS);
+        flusher.loop().repeat(Duration.ofMillis(MERGE_SWEEP_MILLIS), merges::sweep);
+        flusher.loop().repeat(Duration.ofMillis(RECONCILE_MILLIS), reconciler::sweep);
     }
 
-    private void schedule(Runnable sweep, long millis) {
-        var _ =
-                timer.scheduleWithFixedDelay(
-                        () -> {
-                            try {
-                                sweep.run();
-                            } catch (RuntimeException | OutOfMemoryError e) {
-                                log.debug("a sweep failed and will be repeated", e);
-                            }
-                        },
-                        millis,
-                        millis,
-                        TimeUnit.MILLISECONDS);
+    public void continueMerges() {
+        merges.sweep();
     }
 
     public ReplicaFlusher flusher() {
@@ -119,7 +101,7 @@ public final class RangeChangeCoordinator implements AutoCloseable {
                     // Writes pause during the split's own flush, so most of the work is done first.
                     proposer.awaitReplicas(parent.propose(new RaftCommand.Tick()), FLUSH_TIMEOUT);
                     long index = engine.appliedIndex(parent.id());
-                    RangeChangeProposer.announceCommit(parent);
+                    parent.proposer().announceCommit();
                     proposer.awaitReplicas(
                             flusher.flushMajority(proposer.descriptor(), index), FLUSH_TIMEOUT);
                     CompletableFuture<Void> started = flusher.flushMajority(child, index);
@@ -217,10 +199,5 @@ public final class RangeChangeCoordinator implements AutoCloseable {
         } finally {
             merges.sweep(); // aborts an attempt that has failed
         }
-    }
-
-    @Override
-    public void close() {
-        timer.shutdownNow();
     }
 }

@@ -75,19 +75,10 @@ record RangeChangeProposer(RegionPeer region, GroupState state, Region descripto
                     region.proposer()
                             .proposeRangeChange(state, descriptor.getEpoch().getVersion(), change)
                             .join();
-            announceCommit(region);
+            region.proposer().announceCommit();
             return result instanceof ApplyResult.Done;
         } catch (CompletionException e) {
             throw ConfChangeCoordinator.mapFailure(region, new ExecutionException(e.getCause()));
-        }
-    }
-
-    /**
-     * The followers of an idle region would otherwise learn of a commit from the next heartbeat.
-     */
-    static void announceCommit(RegionPeer region) {
-        if (region.isLeader()) {
-            var _ = region.propose(new RaftCommand.Tick());
         }
     }
 

@@ -58,7 +58,6 @@ public final class RegionPeer {
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
     private final AtomicBoolean changing = new AtomicBoolean();
     private final AtomicInteger initialTransfers = new AtomicInteger();
-    private volatile boolean removalConfirmed;
     private volatile @Nullable Peer joiningPeer;
     private volatile boolean removed; // the data is deleted or about to be
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
@@ -422,19 +421,6 @@ public final class RegionPeer {
         if (epochVersion() != epochVersion) {
             throw RegionErrors.epochNotMatch(descriptor());
         }
-    }
-
-    /**
-     * Returns whether the current leader has confirmed that this peer is neither a voter nor
-     * joining. That overrides {@link #committedVoters}: a snapshot that was in flight during the
-     * removal has the new descriptor but the old voters, and no entry follows it.
-     */
-    boolean isRemovalConfirmed() {
-        return removalConfirmed;
-    }
-
-    void markRemovalConfirmed() {
-        removalConfirmed = true;
     }
 
     /**

@@ -139,4 +139,13 @@ public final class RegionProposer {
     void resumeProposals() {
         pendingProposals.resume();
     }
+
+    /**
+     * The followers of an idle region would otherwise learn of a commit from the next heartbeat.
+     */
+    public void announceCommit() {
+        if (region.isLeader()) {
+            var _ = region.propose(new RaftCommand.Tick());
+        }
+    }
 }

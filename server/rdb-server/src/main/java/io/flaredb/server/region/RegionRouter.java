@@ -3,7 +3,6 @@ package io.flaredb.server.region;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
-import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.storage.RegionId;
@@ -106,26 +105,6 @@ public final class RegionRouter {
     }
 
     /**
-     * Creates a replica at the request of a region's leader. See {@link PeerRegistry#create}.
-     *
-     * @throws RegionException ClusterMismatch
-     */
-    public void createReplica(long requestClusterId, Region region, Peer peer, long sizeBytes) {
-        checkCluster(requestClusterId);
-        registry().create(region, peer, sizeBytes);
-    }
-
-    /**
-     * Deletes a replica at the request of a region's leader. See {@link PeerRegistry#remove}.
-     *
-     * @throws RegionException ClusterMismatch
-     */
-    public void destroyReplica(long requestClusterId, Region region, Peer peer) {
-        checkCluster(requestClusterId);
-        registry().remove(region, peer);
-    }
-
-    /**
      * Checks the cluster ID of an administrative request. Unlike a key-value request, it must have
      * one.
      *
@@ -137,14 +116,6 @@ public final class RegionRouter {
                     "cluster_id is 0; set it to the ID that the placement driver returns");
         }
         checkCluster(requestClusterId);
-    }
-
-    PeerRegistry registry() {
-        PeerRegistry registry = peers.get();
-        if (registry == null) {
-            throw new IllegalStateException("the store has not joined a cluster yet");
-        }
-        return registry;
     }
 
     private void checkCluster(long requestClusterId) {

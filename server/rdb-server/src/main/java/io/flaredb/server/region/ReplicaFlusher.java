@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;
@@ -12,36 +13,36 @@ import java.util.concurrent.atomic.AtomicInteger;
 
 /** Makes the replicas of a region apply and flush their logs up to an index. Thread-safe. */
 public record ReplicaFlusher(
-        StorageEngine engine, long storeId, PeerRegistry regions, Remote otherStores) {
+        ControlLoop loop,
+        StorageEngine engine,
+        long storeId,
+        PeerRegistry regions,
+        StoreAdminClient otherStores) {
     private static final Duration APPLY_TIMEOUT = Duration.ofSeconds(5);
 
-    /** Calls {@link #flushLocal} on another store. */
-    @FunctionalInterface
-    public interface Remote {
-        void flush(RegionId region, Peer peer, long index);
+    /**
+     * Completes when a replica on this store is running and durable up to an index.
+     *
+     * @return fails with {@link ChangeRejectedException} if it has not applied that index after
+     *     five seconds
+     */
+    public CompletableFuture<Void> flushLocal(RegionId id, Peer peer, long index) {
+        return loop.submit(() -> loop.until(APPLY_TIMEOUT, () -> hasApplied(id, peer, index)))
+                .thenCompose(applied -> {
+                    if (!applied) {
+                        throw new ChangeRejectedException(
+                                "the replica of region " + id + " is missing or lagging", null);
+                    }
+                    return loop.offload(() -> engine.replicas().flush(id, index));
+                });
     }
 
-    /**
-     * Blocks until a replica on this store is running and durable up to an index.
-     *
-     * @throws ChangeRejectedException if it has not applied that index after five seconds
-     */
-    public void flushLocal(RegionId id, Peer peer, long index) {
-        boolean applied =
-                Polling.await(
-                        APPLY_TIMEOUT,
-                        () -> {
-                            RegionPeer replica = regions.find(id);
-                            return replica != null
-                                    && replica.self().equals(peer)
-                                    && Long.compareUnsigned(engine.appliedIndex(id), index) >= 0
-                                    && replica.isRunning();
-                        });
-        if (!applied) {
-            throw new ChangeRejectedException(
-                    "the replica of region " + id + " is missing or lagging", null);
-        }
-        engine.replicas().flush(id, index);
+    private boolean hasApplied(RegionId id, Peer peer, long index) {
+        RegionPeer replica = regions.find(id);
+        return replica != null
+                && replica.self().equals(peer)
+                && Long.compareUnsigned(engine.appliedIndex(id), index) >= 0
+                && replica.isRunning();
     }
 
     /** Completes when the local replica and enough others for a majority have flushed. */
@@ -81,7 +82,8 @@ public record ReplicaFlusher(
         for (Peer peer : region.getPeersList()) {
             if (peer.getStoreId() != storeId) {
                 var _ =
-                        start(() -> otherStores.flush(id, peer, index))
+                        otherStores
+                                .flush(id, peer, index)
                                 .whenComplete((_, failure) -> {
                                     if (failure == null && missing.decrementAndGet() == 0) {
                                         others.complete(null);
@@ -93,10 +95,6 @@ public record ReplicaFlusher(
             }
         }
         Peer self = Objects.requireNonNull(RegionDescriptors.peerOn(region, storeId));
-        return CompletableFuture.allOf(others, start(() -> flushLocal(id, self, index)));
-    }
-
-    private static CompletableFuture<Void> start(Runnable work) {
-        return CompletableFuture.runAsync(work, Thread.ofVirtual().name("replica-flush")::start);
+        return CompletableFuture.allOf(others, flushLocal(id, self, index));
     }
 }

@@ -3,14 +3,18 @@ package io.flaredb.server.region;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.storage.meta.MergePhase;
+import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -19,20 +23,22 @@ import org.slf4j.LoggerFactory;
 /**
  * Repairs the effects of a split or merge that a store has skipped through a snapshot: it creates
  * the missing replicas of a child on other stores, and removes merged regions from this one.
+ * Control loop only.
  */
 public final class ReplicaReconciler {
     private static final Logger log = LoggerFactory.getLogger(ReplicaReconciler.class);
     private static final long OWN_STORE = 0;
     private static final int MAX_FROZEN_SWEEPS = 8;
 
+    private final ControlLoop loop;
     private final PeerRegistry regions;
     private final MembershipVerifier verifier;
     private final StoreAdminClient storeAdmin;
     private final Function<Bytes, Optional<Region>> routes;
-    private final Set<Long> busyStores = ConcurrentHashMap.newKeySet();
+    private final Set<Long> busyStores = new HashSet<>();
 
     /** The unresponsive peers that are known to exist. */
-    private final Set<Peer> existing = ConcurrentHashMap.newKeySet();
+    private final Set<Peer> existing = new HashSet<>();
 
     private final Map<RegionPeer, Integer> frozenSweeps = new HashMap<>();
     private Set<RegionPeer> stalled = Set.of(); // as of the last sweep
@@ -43,19 +49,19 @@ public final class ReplicaReconciler {
      * @param routes returns PD's descriptor of the region with a key; may block
      */
     public ReplicaReconciler(
+            ControlLoop loop,
             PeerRegistry regions,
             MembershipVerifier verifier,
             StoreAdminClient storeAdmin,
             Function<Bytes, Optional<Region>> routes) {
+        this.loop = loop;
         this.regions = regions;
         this.verifier = verifier;
         this.storeAdmin = storeAdmin;
         this.routes = routes;
     }
 
-    /**
-     * Starts the work that is due, without waiting for it. One thread must call it periodically.
-     */
+    /** Starts the work that is due, without waiting for it. */
     void sweep() {
         transferFrozenLeaders();
         Set<RegionPeer> before = stalled;
@@ -67,10 +73,10 @@ public final class ReplicaReconciler {
         Set<RegionPeer> suspects =
                 stalled.stream().filter(before::contains).collect(Collectors.toSet());
         if (!suspects.isEmpty()) {
-            startFor(OWN_STORE, () -> suspects.forEach(this::removeIfMerged));
+            startFor(OWN_STORE, suspects, this::removeIfMerged);
         }
 
-        Map<Peer, Region> silent = new HashMap<>();
+        Map<Peer, Region> silent = new LinkedHashMap<>();
         for (RegionPeer replica : regions.all()) {
             if (replica.epochVersion() > 1
                     && replica.isRunning()
@@ -90,12 +96,7 @@ public final class ReplicaReconciler {
         silent.entrySet().stream()
                 .filter(each -> !existing.contains(each.getKey()))
                 .collect(Collectors.groupingBy(each -> each.getKey().getStoreId()))
-                .forEach((store, peers) ->
-                        startFor(
-                                store,
-                                () ->
-                                        peers.forEach(each ->
-                                                createIfMissing(each.getValue(), each.getKey()))));
+                .forEach((store, peers) -> startFor(store, peers, this::createIfMissing));
     }
 
     /** A frozen leader does not learn of an abort if its store's replica of the target is stuck. */
@@ -112,40 +113,44 @@ public final class ReplicaReconciler {
         }
     }
 
-    private void removeIfMerged(RegionPeer replica) {
-        if (routes.apply(replica.range().startInclusive())
-                .filter(hint -> verifier.confirmMerged(replica, hint))
-                .isPresent()) {
-            regions.removeMerged(replica);
-        }
+    private CompletableFuture<?> removeIfMerged(RegionPeer replica) {
+        return loop.offload(() -> routes.apply(replica.range().startInclusive()))
+                .thenComposeAsync(
+                        hint -> verifier.removeIfMerged(replica, hint.orElse(replica.descriptor())),
+                        loop);
     }
 
-    /** Throws if the store is unreachable, which skips its other peers. */
-    private void createIfMissing(Region region, Peer peer) {
-        try {
-            storeAdmin.createReplica(region, peer);
-            existing.add(peer);
-        } catch (ChangeRejectedException e) {
-            if (!storeAdmin.hasResponded(e)) {
-                throw e;
-            }
-            log.debug("region {}: {}", region.getId(), e.getMessage());
-        }
+    /** Fails if the store is unreachable, which skips its other peers. */
+    private CompletableFuture<?> createIfMissing(Map.Entry<Peer, Region> silent) {
+        return storeAdmin
+                .createReplica(silent.getValue(), silent.getKey())
+                .handleAsync(
+                        (_, failure) -> {
+                            if (failure != null && !storeAdmin.hasResponded(failure)) {
+                                throw new CompletionException(failure);
+                            }
+                            return failure == null && existing.add(silent.getKey());
+                        },
+                        loop);
     }
 
-    private void startFor(long store, Runnable work) {
-        if (busyStores.add(store)) {
-            Thread.ofVirtual()
-                    .name("replica-reconciler")
-                    .start(() -> {
-                        try {
-                            work.run();
-                        } catch (RuntimeException e) {
-                            log.debug("reconciling replicas failed and will be retried", e);
-                        } finally {
-                            busyStores.remove(store);
-                        }
-                    });
+    /** Handles the items in sequence, unless earlier work for the store is still in flight. */
+    private <T> void startFor(
+            long store, Collection<T> items, Function<T, CompletableFuture<?>> work) {
+        if (!busyStores.add(store)) {
+            return;
         }
+        CompletableFuture<?> done = CompletableFuture.completedFuture(null);
+        for (T item : items) {
+            done = done.thenComposeAsync(_ -> work.apply(item), loop);
+        }
+        done.whenCompleteAsync(
+                (_, failure) -> {
+                    busyStores.remove(store);
+                    if (failure != null) {
+                        log.debug("reconciling replicas failed and will be retried", failure);
+                    }
+                },
+                loop);
     }
 }

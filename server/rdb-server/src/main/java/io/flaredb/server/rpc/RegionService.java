@@ -3,8 +3,8 @@ package io.flaredb.server.rpc;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionError;
-import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
 import io.flaredb.proto.region.CheckWritableRequest;
@@ -33,6 +33,7 @@ import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.extension.ExtensionWarnings;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
@@ -47,7 +48,6 @@ import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
-import java.security.SecureRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
@@ -58,10 +58,7 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Serves the region administration RPCs of {@code regionpb.proto}. Calls are rare and may be slow,
- * so each runs on its own virtual thread. Thread-safe.
- */
+/** Serves the region administration RPCs of {@code regionpb.proto}. Thread-safe. */
 public final class RegionService extends FlareRegionImplBase {
     /** How long a call without a deadline waits for a checksum. */
     private static final long DEFAULT_CHECK_TIMEOUT_MINUTES = 10;
@@ -76,9 +73,10 @@ public final class RegionService extends FlareRegionImplBase {
     private final ConfChangeCoordinator confChanges;
     private final RangeChangeCoordinator rangeChanges;
     private final ExtensionWarnings warnings;
-    private final SecureRandom random = new SecureRandom();
+    private final ControlLoop loop;
 
     public RegionService(
+            ControlLoop loop,
             RegionRouter router,
             ConfChangeCoordinator confChanges,
             MembershipVerifier verifier,
@@ -88,13 +86,14 @@ public final class RegionService extends FlareRegionImplBase {
         this.rangeChanges = rangeChanges;
         this.verifier = verifier;
         this.router = router;
+        this.loop = loop;
         this.confChanges = confChanges;
     }
 
     @Override
     public void transferLeader(
             TransferLeaderRequest request, StreamObserver<TransferLeaderResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -108,7 +107,7 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void addPeer(AddPeerRequest request, StreamObserver<AddPeerResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -123,7 +122,7 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void removePeer(RemovePeerRequest request, StreamObserver<RemovePeerResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -140,7 +139,7 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void splitRegion(SplitRegionRequest request, StreamObserver<SplitRegionResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -154,7 +153,7 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void mergeRegion(MergeRegionRequest request, StreamObserver<MergeRegionResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -175,27 +174,26 @@ public final class RegionService extends FlareRegionImplBase {
                 request.getClusterId(),
                 out,
                 null,
-                () -> {
-                    rangeChanges
-                            .flusher()
-                            .flushLocal(
-                                    new RegionId(request.getRegionId()),
-                                    request.getPeer(),
-                                    request.getIndex());
-                    return FlushReplicaResponse.getDefaultInstance();
-                });
+                () ->
+                        rangeChanges
+                                .flusher()
+                                .flushLocal(
+                                        new RegionId(request.getRegionId()),
+                                        request.getPeer(),
+                                        request.getIndex())
+                                .thenApply(_ -> FlushReplicaResponse.getDefaultInstance()));
     }
 
     @Override
     public void computeHash(ComputeHashRequest request, StreamObserver<ComputeHashResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
                 error -> ComputeHashResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
-                    long checkId = random.nextLong();
+                    long checkId = loop.scheduler().random().nextLong();
                     proposeCheck(region, checkId);
                     return ComputeHashResponse.newBuilder()
                             .setCheckId(checkId)
@@ -207,7 +205,7 @@ public final class RegionService extends FlareRegionImplBase {
     @Override
     public void checkWritable(
             CheckWritableRequest request, StreamObserver<CheckWritableResponse> out) {
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -236,7 +234,7 @@ public final class RegionService extends FlareRegionImplBase {
     @Override
     public void getHash(GetHashRequest request, StreamObserver<GetHashResponse> out) {
         Context call = Context.current(); // thread-local
-        run(
+        runBlocking(
                 request,
                 request.getContext().getClusterId(),
                 out,
@@ -295,21 +293,13 @@ public final class RegionService extends FlareRegionImplBase {
                 request.getClusterId(),
                 out,
                 null,
-                () -> {
-                    Region confirmed =
-                            verifier.confirmAddition(
-                                    request.getRegion(),
-                                    request.getPeer(),
-                                    request.getLeaderStoreId());
-                    if (confirmed != null) {
-                        router.createReplica(
-                                request.getClusterId(),
-                                confirmed,
-                                request.getPeer(),
-                                request.getApproximateSizeBytes());
-                    }
-                    return CreateReplicaResponse.getDefaultInstance();
-                });
+                () ->
+                        verifier.create(
+                                        request.getRegion(),
+                                        request.getPeer(),
+                                        request.getLeaderStoreId(),
+                                        request.getApproximateSizeBytes())
+                                .thenApply(_ -> CreateReplicaResponse.getDefaultInstance()));
     }
 
     @Override
@@ -320,14 +310,9 @@ public final class RegionService extends FlareRegionImplBase {
                 request.getClusterId(),
                 out,
                 null,
-                () -> {
-                    Region confirmed =
-                            verifier.confirmRemoval(request.getRegion(), request.getPeer());
-                    if (confirmed != null) {
-                        router.destroyReplica(request.getClusterId(), confirmed, request.getPeer());
-                    }
-                    return DestroyReplicaResponse.getDefaultInstance();
-                });
+                () ->
+                        verifier.remove(request.getRegion(), request.getPeer())
+                                .thenApply(_ -> DestroyReplicaResponse.getDefaultInstance()));
     }
 
     @Override
@@ -341,8 +326,17 @@ public final class RegionService extends FlareRegionImplBase {
                 () -> verifier.describe(request.getStoreId(), request.getRegionId()));
     }
 
+    private <R> void runBlocking(
+            MessageLite request,
+            long clusterId,
+            StreamObserver<R> out,
+            Function<RegionError, R> errorResponse,
+            Supplier<R> operation) {
+        run(request, clusterId, out, errorResponse, () -> loop.offload(operation));
+    }
+
     /**
-     * Runs a blocking operation on a virtual thread and completes the call with its outcome.
+     * Starts an operation and completes the call with its outcome.
      *
      * @param errorResponse creates a response from a region error. Null if the response cannot
      *     carry one, in which case the call fails with {@code INVALID_ARGUMENT}.
@@ -352,7 +346,7 @@ public final class RegionService extends FlareRegionImplBase {
             long clusterId,
             StreamObserver<R> out,
             @Nullable Function<RegionError, R> errorResponse,
-            Supplier<R> operation) {
+            Supplier<CompletableFuture<R>> operation) {
         if (request.getSerializedSize() > MAX_REQUEST_BYTES) {
             out.onError(
                     Status.INVALID_ARGUMENT
@@ -372,43 +366,37 @@ public final class RegionService extends FlareRegionImplBase {
                             .asRuntimeException());
             return;
         }
-        Supplier<R> checked =
-                () -> {
-                    router.requireCluster(clusterId);
-                    return operation.get();
-                };
-        Thread.ofVirtual()
-                .name("region-admin")
-                .start(() -> {
-                    try {
-                        complete(out, errorResponse, checked);
-                    } finally {
-                        calls.release();
+        Futures.started(
+                        () -> {
+                            router.requireCluster(clusterId);
+                            return operation.get();
+                        })
+                .whenComplete((response, failure) -> {
+                    calls.release();
+                    if (failure == null) {
+                        out.onNext(response);
+                        out.onCompleted();
+                    } else {
+                        fail(out, errorResponse, failure);
                     }
                 });
     }
 
-    private static <R> void complete(
+    private static <R> void fail(
             StreamObserver<R> out,
             @Nullable Function<RegionError, R> errorResponse,
-            Supplier<R> operation) {
-        R response;
-        try {
-            response = operation.get();
-        } catch (RuntimeException e) {
-            RegionError error = RequestFailure.regionErrorOf(e);
-            if (error == null || errorResponse == null) {
-                Status status =
-                        error == null
-                                ? GrpcStatuses.of(RequestFailure.of(e))
-                                : Status.INVALID_ARGUMENT.withDescription(
-                                        "the store rejected the request: " + error);
-                out.onError(status.asRuntimeException());
-                return;
-            }
-            response = errorResponse.apply(error);
+            Throwable failure) {
+        RegionError error = RequestFailure.regionErrorOf(failure);
+        if (error == null) {
+            out.onError(GrpcStatuses.of(RequestFailure.of(failure)).asRuntimeException());
+        } else if (errorResponse == null) {
+            out.onError(
+                    Status.INVALID_ARGUMENT
+                            .withDescription("the store rejected the request: " + error)
+                            .asRuntimeException());
+        } else {
+            out.onNext(errorResponse.apply(error));
+            out.onCompleted();
         }
-        out.onNext(response);
-        out.onCompleted();
     }
 }

@@ -3,6 +3,7 @@ package io.flaredb.server.apply;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.snapshot.RegionChecksum;
@@ -22,6 +23,7 @@ class ChecksumWorkerTest {
     private final List<Throwable> fatal = new ArrayList<>();
     private final ChecksumWorker worker =
             new ChecksumWorker(
+                    TaskScheduler.SYSTEM,
                     (region, range, stop, executor) -> {
                         CompletableFuture<RegionChecksum> checksum = new CompletableFuture<>();
                         inFlight.add(checksum);
@@ -93,6 +95,7 @@ class ChecksumWorkerTest {
     void threadCreationFailureFailsOnlyTheCheck() {
         ChecksumWorker noThreads =
                 new ChecksumWorker(
+                        TaskScheduler.SYSTEM,
                         (region, range, stop, executor) -> {
                             throw new InternalError("unable to create native thread");
                         },

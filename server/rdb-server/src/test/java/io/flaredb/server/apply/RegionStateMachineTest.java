@@ -13,6 +13,7 @@ import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
@@ -62,10 +63,11 @@ class RegionStateMachineTest {
                         engine.replicas(), REGION, new RegionBounds(1, KeyRange.ALL), null),
                 new EmptyDescriptorHolder(),
                 checks,
-                new ChecksumWorker(engine, failure -> {}),
+                new ChecksumWorker(TaskScheduler.SYSTEM, engine, failure -> {}),
                 clock,
                 new SnapshotPins(engine, REGION, clock),
-                new NoNeighbors());
+                new NoNeighbors(),
+                () -> {});
     }
 
     @AfterEach

@@ -1,5 +1,6 @@
 package io.flaredb.server.placement;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
@@ -11,8 +12,8 @@ import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionImplBase;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.control.ChangeRejectedException;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.stub.StreamObserver;
 import java.time.Duration;
@@ -34,9 +35,9 @@ class GrpcStoreAdminClientTest {
             addresses.update(List.of(StoreStatus.newBuilder().setStore(store).build()));
             GrpcStoreAdminClient client =
                     new GrpcStoreAdminClient(
-                            addresses, InsecureChannelCredentials.create(), () -> {}, 1, 1, _ -> 0);
+                            ServerEnvironment.DEFAULT, addresses, () -> {}, 1, 1, _ -> 0);
 
-            assertThatThrownBy(() -> client.membership(2, 1))
+            assertThatThrownBy(() -> resultOf(client.membership(2, 1)))
                     .isInstanceOf(ChangeRejectedException.class);
         }
     }

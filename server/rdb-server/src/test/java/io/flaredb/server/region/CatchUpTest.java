@@ -1,14 +1,12 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.TestStores;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.List;
-import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -21,8 +19,7 @@ class CatchUpTest {
     private static final Peer NEW = Peer.newBuilder().setId(7).setStoreId(2).build();
 
     @TempDir Path dir;
-    private final List<Peer> createRequests = new CopyOnWriteArrayList<>();
-    private final List<Peer> destroyed = new CopyOnWriteArrayList<>();
+    private final FakeStoreAdmin admin = new FakeStoreAdmin();
     private TestStores stores = new TestStores(Path.of("unused"));
 
     @BeforeEach
@@ -39,29 +36,17 @@ class CatchUpTest {
 
     @Test
     void addsReplicaOnceItResponds() {
-        StoreAdminClient storeAdmin =
-                new StoreAdminClient() {
-                    @Override
-                    public void createReplica(Region region, Peer peer) {
-                        createRequests.add(peer);
-                        if (createRequests.size() > 1) {
-                            stores.node(2)
-                                    .router()
-                                    .createReplica(stores.clusterId(), region, peer, 0);
-                        }
-                    }
-
-                    @Override
-                    public void destroyReplica(Region region, Peer peer) {
-                        destroyed.add(peer);
+        admin.onCreate =
+                (region, peer) -> {
+                    if (admin.created.size() > 1) {
+                        resultOf(TestStores.lifecycleOf(stores.node(2)).create(region, peer, 0));
                     }
                 };
         Region updated =
-                new ConfChangeCoordinator(storeAdmin, NEW::getId, Duration.ofSeconds(1))
-                        .addPeer(stores.leader(), 2);
+                admin.coordinatorOn(stores.node(1), NEW.getId()).addPeer(stores.leader(), 2);
 
         assertThat(updated.getPeersList()).contains(NEW);
-        assertThat(createRequests).hasSizeGreaterThan(1).containsOnly(NEW);
-        assertThat(destroyed).isEmpty();
+        assertThat(admin.created).hasSizeGreaterThan(1).containsOnly(NEW);
+        assertThat(admin.destroyed).isEmpty();
     }
 }

@@ -35,24 +35,8 @@ class ConfChangeCoordinatorTest {
             Peer.newBuilder().setId(77).setStoreId(UNRESPONSIVE_STORE).build();
 
     @TempDir Path dataDir;
-    private final List<Peer> created = new CopyOnWriteArrayList<>();
-    private final List<Peer> destroyed = new CopyOnWriteArrayList<>();
-    private Runnable whileAdding = () -> {};
-    private final StoreAdminClient storeAdmin =
-            new StoreAdminClient() {
-                @Override
-                public void createReplica(Region region, Peer peer) {
-                    created.add(peer);
-                    whileAdding.run();
-                }
-
-                @Override
-                public void destroyReplica(Region region, Peer peer) {
-                    destroyed.add(peer);
-                }
-            };
-    private final ConfChangeCoordinator changes =
-            new ConfChangeCoordinator(storeAdmin, NEW::getId, Duration.ofSeconds(1));
+    private final FakeStoreAdmin admin = new FakeStoreAdmin();
+    private ConfChangeCoordinator changes;
     private StoreNode node;
     private RegionPeer region;
 
@@ -61,6 +45,7 @@ class ConfChangeCoordinatorTest {
         node = StoreNode.open(dataDir, TestStores.DEFAULTS, failure -> {});
         node.join(new FakePdClient(), FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();
+        changes = admin.coordinatorOn(node, NEW.getId());
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         region = node.regions().iterator().next();
     }
@@ -74,8 +59,8 @@ class ConfChangeCoordinatorTest {
     void destroysReplicaThatDoesNotCatchUp() {
         assertThatThrownBy(() -> changes.addPeer(region, UNRESPONSIVE_STORE))
                 .isInstanceOf(ChangeFailedException.class);
-        assertThat(created).containsOnly(NEW); // repeated calls probe the store
-        assertThat(destroyed).containsExactly(NEW);
+        assertThat(admin.created).containsOnly(NEW); // repeated calls probe the store
+        assertThat(admin.destroyed).containsExactly(NEW);
     }
 
     @Test
@@ -83,8 +68,8 @@ class ConfChangeCoordinatorTest {
         long own = region.self().getStoreId();
         changes.transferLeader(region, own); // already the leader
         List<Throwable> rejections = new CopyOnWriteArrayList<>();
-        whileAdding =
-                () -> rejections.add(catchThrowable(() -> changes.transferLeader(region, own)));
+        admin.onCreate =
+                (_, _) -> rejections.add(catchThrowable(() -> changes.transferLeader(region, own)));
 
         assertThatThrownBy(() -> changes.addPeer(region, UNRESPONSIVE_STORE))
                 .isInstanceOf(ChangeFailedException.class);
@@ -99,12 +84,12 @@ class ConfChangeCoordinatorTest {
     void keepsReplicaWhenOutcomeIsUnknown() {
         CompletableFuture<Region> adding =
                 CompletableFuture.supplyAsync(() -> changes.addPeer(region, UNRESPONSIVE_STORE));
-        await().atMost(Duration.ofSeconds(30)).until(() -> !created.isEmpty());
+        await().atMost(Duration.ofSeconds(30)).until(() -> !admin.created.isEmpty());
         node.close();
 
         assertThat(adding)
                 .failsWithin(Duration.ofSeconds(60))
                 .withThrowableOfType(ExecutionException.class);
-        assertThat(destroyed).isEmpty();
+        assertThat(admin.destroyed).isEmpty();
     }
 }

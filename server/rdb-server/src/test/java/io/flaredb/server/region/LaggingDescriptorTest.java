@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -7,13 +8,11 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
+import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
-import io.flaredb.server.control.ChangeRejectedException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -27,32 +26,19 @@ class LaggingDescriptorTest {
     private static final Peer VOTER = Peer.newBuilder().setId(7).setStoreId(2).build();
 
     @TempDir Path dir;
-    private final List<Peer> created = new CopyOnWriteArrayList<>();
-    private final ConfChangeCoordinator changes =
-            new ConfChangeCoordinator(
-                    new StoreAdminClient() {
-                        @Override
-                        public void createReplica(Region region, Peer peer) {
-                            created.add(peer);
-                            throw new ChangeRejectedException("unexpected replica creation", null);
-                        }
-
-                        @Override
-                        public void destroyReplica(Region region, Peer peer) {}
-                    },
-                    () -> 8,
-                    Duration.ofSeconds(1));
+    private final FakeStoreAdmin admin = new FakeStoreAdmin();
+    private ConfChangeCoordinator changes;
     private TestStores stores = new TestStores(Path.of("unused"));
 
     @BeforeEach
     void start() {
         stores = new TestStores(dir, 1);
-        stores.start(1);
+        changes = admin.coordinatorOn(stores.start(1), 8);
         stores.start(2);
         RegionPeer leader = stores.leader();
         leader.proposer().pauseProposals(Duration.ZERO); // also blocks descriptor updates
         leader.setJoiningPeer(VOTER); // or its store may remove the replica
-        stores.node(2).router().createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
+        resultOf(TestStores.lifecycleOf(stores.node(2)).create(leader.descriptor(), VOTER, 0));
         await().atMost(TestStores.DEADLINE)
                 .until(() -> succeeds(leader.group().addPeer(RegionDescriptors.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
@@ -74,7 +60,7 @@ class LaggingDescriptorTest {
         assertThat(adding)
                 .succeedsWithin(TestStores.DEADLINE)
                 .satisfies(region -> assertThat(region.getPeersList()).contains(VOTER));
-        assertThat(created).isEmpty();
+        assertThat(admin.created).isEmpty();
     }
 
     @Test
@@ -84,7 +70,7 @@ class LaggingDescriptorTest {
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e -> assertThat(e.error().hasServerIsBusy()).isTrue());
-        assertThat(created).isEmpty();
+        assertThat(admin.created).isEmpty();
         leader.proposer().resumeProposals();
     }
 
@@ -122,11 +108,11 @@ class LaggingDescriptorTest {
         Region before = stores.leader().descriptor();
         Peer other = VOTER.toBuilder().setId(8).build();
         assertThatThrownBy(() ->
-                        stores.node(2).router().createReplica(stores.clusterId(), before, other, 0))
+                        resultOf(TestStores.lifecycleOf(stores.node(2)).create(before, other, 0)))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("already has peer 7 on this store");
         assertThatThrownBy(() ->
-                        stores.node(2).router().destroyReplica(stores.clusterId(), before, VOTER))
+                        resultOf(TestStores.lifecycleOf(stores.node(2)).remove(before, VOTER)))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThat(stores.node(2).regions()).containsExactly(voter);
         stores.leader().proposer().resumeProposals();
@@ -140,18 +126,23 @@ class LaggingDescriptorTest {
                 .until(() -> voter.group().members().voters().size() == 2);
         Region region = stores.leader().descriptor();
         Peer successor = VOTER.toBuilder().setId(8).build();
-        GetMembershipResponse view =
+        admin.view =
                 GetMembershipResponse.newBuilder()
                         .setRegion(region)
                         .addAllVoters(region.getPeersList())
                         .setJoining(successor)
                         .setConfirmedLeader(true)
                         .build();
-        MembershipVerifier verifier =
-                new MembershipVerifier(2, stores.node(2).router().registry(), (_, _) -> view);
+        StoreNode node = stores.node(2);
+        var verifier =
+                new MembershipVerifier(
+                        node.controlLoop(),
+                        2,
+                        TestStores.registryOf(node),
+                        TestStores.lifecycleOf(node),
+                        admin);
 
-        verifier.confirmRemoval(voter, region);
-        stores.node(2).router().createReplica(stores.clusterId(), region, successor, 0);
+        verifier.create(region, successor, 1, 0).join();
 
         assertThat(stores.node(2).regions())
                 .extracting(RegionPeer::self)

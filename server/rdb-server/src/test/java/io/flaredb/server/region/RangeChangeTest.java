@@ -24,12 +24,10 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRecovery;
-import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
-import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.meta.RegionBounds;
 import java.nio.file.Path;
@@ -327,8 +325,7 @@ class RangeChangeTest {
                         .setTerm(100)
                         .setVersionBase(100);
 
-        new RegionRecoverer(node.engine(), node.router().registry(), TimeSource.SYSTEM)
-                .start(List.of(recovery.build()));
+        node.recoverer().start(List.of(recovery.build()));
 
         await().atMost(TestStores.DEADLINE)
                 .until(() -> stores.leader().descriptor().equals(planned.build()));

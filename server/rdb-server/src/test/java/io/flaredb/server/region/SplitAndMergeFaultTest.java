@@ -18,9 +18,8 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRecovery;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.DirectCalls;
-import io.flaredb.server.StoreNode;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.recovery.RegionRecoverer;
@@ -197,7 +196,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     void cleanupKeepsAFrozenSourceUntilItsLaggingTargetHasMerged() {
         long child = split();
         MergeSource attempt = freeze(child);
-        stores.node(3).router().registry().removeMerged(replica(3, child).orElseThrow());
+        TestStores.lifecycleOf(stores.node(3)).removeMerged(replica(3, child).orElseThrow()).join();
         assertThat(replica(3, child)).isPresent();
         stop(3);
         commit(attempt);
@@ -375,10 +374,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
 
     /** Repeats the plans on store 3 as PD does, and then restarts that store. */
     private void executeAndRestart(List<RegionRecovery> plans) {
-        StoreNode node = stores.node(3);
-        var recoverer =
-                new RegionRecoverer(
-                        node.engine(), node.router().registry(), ServerEnvironment.DEFAULT.clock());
+        RegionRecoverer recoverer = stores.node(3).recoverer();
         eventually(() -> {
             recoverer.start(plans);
             return plans.stream()

@@ -1,10 +1,12 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.TestStores;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.RegionBounds;
 import org.junit.jupiter.api.Test;
@@ -68,9 +70,10 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         startCluster(1);
         long child = split();
         Region descriptor = leader(child).descriptor();
-        PeerRegistry registry = stores.node(1).router().registry();
-        registry.removeMerged(leader(child));
-        assertThatThrownBy(() -> registry.createMissing(descriptor, descriptor.getPeers(0)))
+        ReplicaLifecycle lifecycle = TestStores.lifecycleOf(stores.node(1));
+        resultOf(lifecycle.removeMerged(leader(child)));
+        assertThatThrownBy(
+                        () -> resultOf(lifecycle.createMissing(descriptor, descriptor.getPeers(0))))
                 .hasMessageContaining("has or had a replica");
     }
 
@@ -79,8 +82,8 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         startCluster(1);
         long child = split();
         Region later = leader(child).descriptor().toBuilder().setId(child + 100).build();
-        PeerRegistry registry = stores.node(1).router().registry();
-        registry.removeMerged(leader(child));
+        ReplicaLifecycle lifecycle = TestStores.lifecycleOf(stores.node(1));
+        resultOf(lifecycle.removeMerged(leader(child)));
         put(LEFT, "k");
         // An install stores the merged range first, and publishes it last.
         try (var batch = stores.node(1).engine().replicas().newBatch(new RegionId(LEFT))) {
@@ -88,7 +91,7 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
             batch.commit();
         }
 
-        assertThatThrownBy(() -> registry.createMissing(later, later.getPeers(0)))
+        assertThatThrownBy(() -> resultOf(lifecycle.createMissing(later, later.getPeers(0))))
                 .hasMessageContaining("overlaps region 1");
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.server.rpc;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
@@ -7,11 +8,11 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.request.RequestFailure;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -34,14 +35,11 @@ class AddPeerCallTest {
                                 .build()));
         GrpcStoreAdminClient storeAdmin =
                 new GrpcStoreAdminClient(
-                        addresses,
-                        InsecureChannelCredentials.create(),
-                        () -> {},
-                        1,
-                        1,
-                        region -> 0);
+                        ServerEnvironment.DEFAULT, addresses, () -> {}, 1, 1, region -> 0);
         Peer peer = Peer.newBuilder().setId(7).setStoreId(4).build();
-        Status status = statusOf(() -> storeAdmin.createReplica(Region.getDefaultInstance(), peer));
+        Status status =
+                statusOf(() ->
+                        resultOf(storeAdmin.createReplica(Region.getDefaultInstance(), peer)));
         assertThat(status.getCode()).isEqualTo(Status.Code.FAILED_PRECONDITION);
         assertThat(status.getDescription())
                 .isEqualTo("store 4 at 127.0.0.1:1 cannot be reached: connection refused");

@@ -51,13 +51,7 @@ class RegionServiceTest {
         try (GrpcStoreFixture store =
                         new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {});
                 ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
-            RegionService service =
-                    new RegionService(
-                            store.node().router(),
-                            store.node().confChanges(),
-                            store.node().membershipVerifier(),
-                            store.node().rangeChanges(),
-                            store.node().engine());
+            RegionService service = store.node().newRegionService();
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
@@ -80,12 +74,8 @@ class RegionServiceTest {
         RecordingObserver observer = new RecordingObserver();
         try (GrpcStoreFixture store =
                 new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {})) {
-            new RegionService(
-                            store.node().router(),
-                            store.node().confChanges(),
-                            store.node().membershipVerifier(),
-                            store.node().rangeChanges(),
-                            store.node().engine())
+            store.node()
+                    .newRegionService()
                     .getHash(
                             GetHashRequest.newBuilder()
                                     .setContext(store.context())

@@ -1,5 +1,6 @@
 package io.flaredb.server.rpc;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
@@ -7,6 +8,7 @@ import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.server.DirectCalls;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;
 import java.nio.file.Path;
@@ -50,12 +52,11 @@ class RemovedRegionTest {
 
     private void removeReplica() {
         RegionPeer replica = store.node().regions().iterator().next();
-        store.node()
-                .router()
-                .destroyReplica(
-                        store.node().identity().clusterId(),
-                        replica.descriptor().toBuilder().clearPeers().build(),
-                        replica.self());
+        resultOf(
+                TestStores.lifecycleOf(store.node())
+                        .remove(
+                                replica.descriptor().toBuilder().clearPeers().build(),
+                                replica.self()));
     }
 
     @Test

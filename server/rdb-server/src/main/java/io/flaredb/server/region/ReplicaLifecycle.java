@@ -1,0 +1,521 @@
+package io.flaredb.server.region;
+
+import io.flaredb.proto.epoch.RegionEpochs;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.control.Procedure;
+import io.flaredb.storage.FailPoint;
+import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.MergePhase;
+import io.flaredb.storage.raftlog.HardState;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
+
+/**
+ * Creates and removes the replicas of this store. Changes run one at a time, because a new replica
+ * may take over the keys of one that is being deleted.
+ *
+ * <p>Any thread may request a change. The documented exceptions fail its future.
+ */
+public final class ReplicaLifecycle implements AutoCloseable {
+    private static final Logger log = LoggerFactory.getLogger(ReplicaLifecycle.class);
+    private static final LogBurstLimiter REMOVAL_LOG =
+            new LogBurstLimiter(log, Level.INFO, "replica removals");
+
+    private static final long MAX_REGION_BYTES = 1L << 60;
+
+    private final ControlLoop loop;
+    private final ExecutorService disk;
+    private final StorageEngine engine;
+    private final long storeId;
+    private final PeerRegistry regions;
+    private final Consumer<Throwable> onFatal;
+
+    // Confined to the loop.
+    private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
+    private final Set<RegionPeer> confirmedRemovals = new HashSet<>();
+    private final Set<RegionPeer> queued = new HashSet<>(); // for a change that the log requires
+    private CompletableFuture<?> lastChange = CompletableFuture.completedFuture(null);
+
+    /** The estimated size of the snapshot that a new replica is about to receive. */
+    private record PendingSnapshot(RegionPeer peer, long bytes, long sinceNanos) {
+        /** A leader that intends to send the snapshot makes contact within this time. */
+        private static final long LEADER_CONTACT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+        long pendingBytes(long nowNanos) {
+            boolean needsSnapshot =
+                    peer.metadata().isMembershipAssumed()
+                            && peer.metadata().snapshotInstallCount() == 0;
+            boolean isRecent = nowNanos - sinceNanos < LEADER_CONTACT_TIMEOUT_NANOS;
+            return needsSnapshot && (isRecent || peer.state().leader() != null) ? bytes : 0;
+        }
+    }
+
+    /**
+     * The outcome of a change's checks.
+     *
+     * @param obsolete the replica to destroy first
+     * @param store writes the new replica to disk, and returns it
+     */
+    private record Plan(@Nullable RegionPeer obsolete, @Nullable Supplier<RegionPeer> store) {
+        static final Plan NOTHING = new Plan(null, null);
+    }
+
+    /** Executes a plan. The result is whether a replica has started. */
+    private final class ReplicaChange extends Procedure<Boolean> {
+        private enum State {
+            QUEUED,
+            DESTROYING,
+            STORING,
+            STARTING
+        }
+
+        private final Supplier<Plan> checks;
+
+        ReplicaChange(RegionId region, Supplier<Plan> checks) {
+            super(ReplicaLifecycle.this.loop, region);
+            this.checks = checks;
+        }
+
+        @Override
+        protected void begin() {
+            enter(State.QUEUED, lastChange.handle((_, _) -> true), _ -> destroy(checks.get()));
+        }
+
+        private void destroy(Plan plan) {
+            RegionPeer peer = plan.obsolete();
+            if (peer == null) {
+                store(plan);
+                return;
+            }
+            if (peer.mergePhase() != MergePhase.MERGED) {
+                REMOVAL_LOG.log(
+                        "removing peer {} of region {} from this store",
+                        Long.toUnsignedString(peer.self().getId()),
+                        peer.id());
+            }
+            regions.unregister(peer);
+            pendingSnapshots.values().removeIf(each -> each.peer() == peer);
+            confirmedRemovals.remove(peer);
+            enter(
+                    State.DESTROYING,
+                    CompletableFuture.runAsync(() -> regions.destroy(peer), disk),
+                    _ -> store(plan));
+        }
+
+        private void store(Plan plan) {
+            if (plan.store() == null) {
+                finish(false);
+            } else {
+                enter(
+                        State.STORING,
+                        CompletableFuture.supplyAsync(plan.store(), disk),
+                        this::startReplica);
+            }
+        }
+
+        private void startReplica(RegionPeer peer) {
+            enter(
+                    State.STARTING,
+                    CompletableFuture.runAsync(() -> regions.start(peer), disk),
+                    _ -> finish(true));
+        }
+    }
+
+    /** Creates the lifecycle. It calls {@code onFatal} if a change that the log requires fails. */
+    public ReplicaLifecycle(
+            ControlLoop loop,
+            StorageEngine engine,
+            long storeId,
+            PeerRegistry regions,
+            Consumer<Throwable> onFatal) {
+        this.loop = loop;
+        this.disk = loop.scheduler().newSerialExecutor("replica-lifecycle");
+        this.engine = engine;
+        this.storeId = storeId;
+        this.regions = regions;
+        this.onFatal = onFatal;
+    }
+
+    private CompletableFuture<?> enqueue(long regionId, Supplier<Plan> checks) {
+        return loop.submit(() -> {
+            regions.checkRunning();
+            var done = new ReplicaChange(new RegionId(regionId), checks).start();
+            lastChange = done;
+            return done;
+        });
+    }
+
+    /**
+     * Starts the children of splits, and removes the replicas that the log has ended. Loop only.
+     */
+    public void followLog() {
+        for (RegionPeer peer : regions.all()) {
+            if (planFromLog(peer) != Plan.NOTHING && queued.add(peer)) {
+                if (peer.mergePhase() == MergePhase.MERGED) {
+                    FailPoint.MERGE_APPLIED.reached();
+                }
+                lastChange =
+                        new ReplicaChange(
+                                        peer.id(),
+                                        () -> {
+                                            queued.remove(peer);
+                                            return planFromLog(peer);
+                                        })
+                                .start()
+                                .exceptionally(failure -> {
+                                    onFatal.accept(failure);
+                                    return false;
+                                });
+            }
+        }
+    }
+
+    private Plan planFromLog(RegionPeer peer) {
+        if (regions.find(peer.id()) != peer) {
+            return Plan.NOTHING;
+        }
+        if (peer.mergePhase() == MergePhase.MERGED
+                || !peer.descriptor().getPeersList().contains(peer.self())) {
+            return new Plan(peer, null);
+        }
+        return regions.isChildToStart(peer) ? new Plan(null, () -> peer) : Plan.NOTHING;
+    }
+
+    /**
+     * Records that the current leader lists a peer neither as a voter nor as joining. That
+     * overrides the replica's own voters: a snapshot that was in flight during the removal has the
+     * new descriptor but the old voters, and no entry follows it. Loop only.
+     */
+    public void markRemovalConfirmed(RegionPeer replica) {
+        if (regions.find(replica.id()) == replica) {
+            confirmedRemovals.add(replica);
+        }
+    }
+
+    /**
+     * Creates an empty replica that waits for the region's leader. It replaces an older replica of
+     * the region that is no longer a member. Idempotent. The caller must have confirmed the
+     * addition with the region's group.
+     *
+     * @param region the leader's descriptor
+     * @param self the new peer
+     * @param sizeBytes the approximate size of the region
+     * @throws IllegalArgumentException if the replica is invalid or conflicts with an existing one
+     * @throws ChangeRejectedException if the store is stopping, lacks disk space, or has not
+     *     started its stored replicas, which may include this region
+     */
+    public CompletableFuture<?> create(Region region, Peer self, long sizeBytes) {
+        return enqueue(region.getId(), () -> planCreation(region, self, sizeBytes));
+    }
+
+    private Plan planCreation(Region region, Peer self, long sizeBytes) {
+        if (sizeBytes < 0 || sizeBytes > MAX_REGION_BYTES) {
+            throw new IllegalArgumentException(
+                    "approximate_size_bytes is %s; the maximum is %d"
+                            .formatted(Long.toUnsignedString(sizeBytes), MAX_REGION_BYTES));
+        }
+        if (self.getStoreId() != storeId) {
+            throw new IllegalArgumentException(
+                    "peer %s belongs to store %s, but this is store %s"
+                            .formatted(
+                                    Long.toUnsignedString(self.getId()),
+                                    Long.toUnsignedString(self.getStoreId()),
+                                    Long.toUnsignedString(storeId)));
+        }
+        RegionPeer created = regions.newPeer(withPeer(region, self), self);
+        validate(created);
+        if (!region.getPeersList().contains(self)) {
+            created.metadata().assumeMembership(region);
+        }
+        regions.checkNoOverlap(created);
+        RegionPeer existing = regions.find(created.id());
+        if (existing != null && existing.self().equals(self)) {
+            return Plan.NOTHING;
+        }
+        if (existing != null) {
+            checkReplaceable(existing, region);
+        }
+        long nowNanos = loop.scheduler().nanoTime();
+        pendingSnapshots
+                .keySet()
+                .removeIf(id -> id.equals(created.id()) || regions.find(id) == null);
+        long pendingBytes =
+                pendingSnapshots.values().stream()
+                        .mapToLong(each -> each.pendingBytes(nowNanos))
+                        .sum();
+        pendingSnapshots.put(created.id(), new PendingSnapshot(created, sizeBytes, nowNanos));
+        return new Plan(existing, () -> storeEmpty(created, sizeBytes + pendingBytes));
+    }
+
+    private RegionPeer storeEmpty(RegionPeer created, long neededBytes) {
+        // The estimate includes deleted data, so this check is conservative. A snapshot that does
+        // not fit would be retried repeatedly and block other configuration changes.
+        try {
+            engine.replicas().checkSpaceFor(neededBytes);
+        } catch (NotWritableException e) {
+            throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
+        }
+        discardSeed(created.id());
+        FailPoint.CREATING.reached();
+        engine.putRegion(created.id(), created.descriptor().toByteArray());
+        FailPoint.CREATED.reached();
+        return created;
+    }
+
+    /**
+     * Creates a member of a region whose split this store has skipped. It fetches its data from any
+     * replica before it votes.
+     *
+     * @throws IllegalArgumentException if it overlaps a replica, or may have voted before
+     */
+    public CompletableFuture<?> createMissing(Region region, Peer self) {
+        return enqueue(
+                region.getId(),
+                () -> {
+                    RegionPeer created = regions.newPeer(region, self);
+                    validate(created);
+                    regions.checkNoOverlap(created);
+                    return new Plan(null, () -> storeMissing(created));
+                });
+    }
+
+    private RegionPeer storeMissing(RegionPeer created) {
+        if (regions.find(created.id()) != null || engine.replicas().hasTombstone(created.id())) {
+            throw new IllegalArgumentException(
+                    "this store has or had a replica of region " + created.id());
+        }
+        discardSeed(created.id());
+        engine.replicas().log(created.id()).save(new HardState(RaftLogEditor.SEED_TERM, ""));
+        engine.replicas().requireSnapshot(created.id());
+        engine.putRegion(created.id(), created.descriptor().toByteArray());
+        return created;
+    }
+
+    /** Removes the replica of a region that a merge has ended, unless its target still needs it. */
+    public CompletableFuture<?> removeMerged(RegionPeer source) {
+        return enqueue(
+                source.id().value(),
+                () ->
+                        regions.find(source.id()) == source && !isNeededByTarget(source)
+                                ? new Plan(source, null)
+                                : Plan.NOTHING);
+    }
+
+    /**
+     * Removes a replica and its data, unless the replica belongs to a different peer. Idempotent.
+     * The caller must have confirmed the removal with the region's group.
+     *
+     * @param region the leader's descriptor
+     * @param target the peer to remove
+     * @throws IllegalArgumentException if the descriptor lists the peer, or the peer has since
+     *     become a voter
+     */
+    public CompletableFuture<?> remove(Region region, Peer target) {
+        return enqueue(region.getId(), () -> planRemoval(region, target));
+    }
+
+    private Plan planRemoval(Region region, Peer target) {
+        checkOmits(region, target);
+        RegionPeer existing = regions.find(new RegionId(region.getId()));
+        if (existing == null || !existing.self().equals(target)) {
+            return Plan.NOTHING;
+        }
+        if (isVoter(existing, region)) {
+            throw new IllegalArgumentException(
+                    "peer %s is a voter in region %s"
+                            .formatted(Long.toUnsignedString(target.getId()), existing.id()));
+        }
+        return new Plan(existing, null);
+    }
+
+    /**
+     * Replaces a region's replica with the only peer of a new descriptor, for an unsafe recovery.
+     * The descriptor is stored last, so an interrupted call leaves the old peer and can be
+     * repeated.
+     *
+     * @param source the replica whose data and log the new peer takes over, or null to start empty
+     * @param extendLog prepares the log for the new peer, while no replica of the region is running
+     * @throws ChangeRejectedException if the store is not running or the source is not usable
+     */
+    public CompletableFuture<?> reinstate(
+            Region descriptor, @Nullable Peer source, Runnable extendLog) {
+        return enqueue(descriptor.getId(), () -> planRecovery(descriptor, source, extendLog));
+    }
+
+    private Plan planRecovery(Region descriptor, @Nullable Peer source, Runnable extendLog) {
+        Peer self = descriptor.getPeers(0);
+
+        RegionPeer recovered = regions.newPeer(descriptor, self);
+        validate(recovered);
+        RegionPeer existing = regions.find(recovered.id());
+        if (existing != null
+                && (isNeededByTarget(existing) || existing.mergePhase() == MergePhase.MERGED)) {
+            throw new ChangeRejectedException("its left neighbor must finish a merge first", null);
+        }
+        if (source == null) {
+            regions.checkNoOverlap(recovered);
+            return new Plan(
+                    existing,
+                    () -> {
+                        discardSeed(recovered.id());
+                        extendLog.run();
+                        return storeRecovered(descriptor);
+                    });
+        }
+        if (existing == null || !existing.self().equals(source)) {
+            throw new ChangeRejectedException(
+                    "this store does not have peer " + Long.toUnsignedString(source.getId()), null);
+        }
+        return new Plan(
+                null,
+                () -> {
+                    stopAndRun(existing, extendLog);
+                    return storeRecovered(existing.metadata().toStored(descriptor));
+                });
+    }
+
+    private RegionPeer storeRecovered(Region stored) {
+        FailPoint.RECOVERY_LOGGED.reached();
+        engine.putRegion(new RegionId(stored.getId()), stored.toByteArray());
+        FailPoint.RECOVERY_STORED.reached();
+        return regions.newPeer(stored, stored.getPeers(0));
+    }
+
+    /**
+     * Like {@link #reinstate}, for a region whose keys a recovered parent has left on this store.
+     * The parent's log may have contained the split.
+     *
+     * @throws IllegalArgumentException while the parent still owns the keys
+     */
+    public CompletableFuture<?> reinstateChild(Region descriptor, Runnable extendLog) {
+        Runnable flushAndExtend =
+                () -> {
+                    engine.replicas().flush(); // the parent must not take the keys back
+                    extendLog.run();
+                };
+        return enqueue(
+                descriptor.getId(),
+                () -> {
+                    RegionPeer child = regions.newPeer(descriptor, descriptor.getPeers(0));
+                    regions.checkNoOverlap(child);
+                    RegionPeer existing = regions.find(child.id());
+                    return planRecovery(
+                            descriptor, existing == null ? null : existing.self(), flushAndExtend);
+                });
+    }
+
+    /** Validates a replica before it is stored. An invalid one would prevent every restart. */
+    private void validate(RegionPeer created) {
+        created.metadata().peers(); // rejects IDs that are 0
+        if (created.range().isEmpty()) {
+            throw new IllegalArgumentException(
+                    "region %s: start_key must be below end_key".formatted(created.id()));
+        }
+        if (!created.self().equals(RegionDescriptors.peerOn(created.descriptor(), storeId))) {
+            throw new IllegalArgumentException(
+                    "region %s has another peer on this store".formatted(created.id()));
+        }
+    }
+
+    private void checkReplaceable(RegionPeer existing, Region region) {
+        boolean member = region.getPeersList().contains(existing.self());
+        boolean older = RegionEpochs.comparePeers(region, existing.descriptor()) < 0;
+        if (member || older || isVoter(existing, region)) {
+            throw new IllegalArgumentException(
+                    "region %s already has peer %s on this store"
+                            .formatted(
+                                    existing.id(), Long.toUnsignedString(existing.self().getId())));
+        }
+    }
+
+    /**
+     * Returns whether the replica is a committed voter that {@code region} may omit only because
+     * that descriptor is stale.
+     */
+    private boolean isVoter(RegionPeer existing, Region region) {
+        return !confirmedRemovals.contains(existing)
+                && existing.committedVoters().contains(RegionDescriptors.raftPeer(existing.self()))
+                && RegionEpochs.comparePeers(region, existing.descriptor()) <= 0;
+    }
+
+    /** Throws {@link IllegalArgumentException} if a descriptor lists a peer. */
+    public static void checkOmits(Region region, Peer target) {
+        if (region.getPeersList().contains(target)) {
+            throw new IllegalArgumentException(
+                    "peer %s is a member of region %s"
+                            .formatted(
+                                    Long.toUnsignedString(target.getId()),
+                                    Long.toUnsignedString(region.getId())));
+        }
+    }
+
+    private static Region withPeer(Region region, Peer peer) {
+        List<Peer> existing = region.getPeersList();
+        return existing.contains(peer) ? region : region.toBuilder().addPeers(peer).build();
+    }
+
+    /**
+     * The target's replica reads the source when it applies the merge. During an install, its phase
+     * is unknown.
+     */
+    private boolean isNeededByTarget(RegionPeer source) {
+        return source.mergePhase() == MergePhase.FROZEN
+                && regions.all().stream()
+                        .filter(left ->
+                                left.range().endExclusive().equals(source.range().startInclusive()))
+                        .anyMatch(left -> {
+                            long generation = engine.replicas().generation(left.id());
+                            return left.mergePhase() == MergePhase.PREPARED
+                                    || engine.replicas().isInstalling(left.id())
+                                    || generation != engine.replicas().generation(left.id());
+                        });
+    }
+
+    /** A crash during a split can leave a seeded log without a descriptor. */
+    private void discardSeed(RegionId id) {
+        if (engine.replicas().log(id).snapshot() != null) {
+            engine.replicas().discard(id);
+        }
+    }
+
+    /** Stops a replica and edits its log. Restarts the replica if that fails. */
+    private void stopAndRun(RegionPeer replica, Runnable edit) {
+        replica.remove();
+        try {
+            if (engine.replicas().isInstalling(replica.id())) {
+                throw new ChangeRejectedException("the replica has an incomplete snapshot", null);
+            }
+            edit.run();
+        } catch (RuntimeException e) {
+            regions.start(
+                    regions.newPeer(
+                            replica.metadata().toStored(replica.descriptor()), replica.self()));
+            throw e;
+        }
+    }
+
+    /** Waits for the disk work in flight. Call it after the loop has closed. */
+    @Override
+    public void close() {
+        disk.close();
+    }
+}
