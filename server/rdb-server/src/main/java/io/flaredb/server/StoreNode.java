@@ -438,7 +438,7 @@ public final class StoreNode implements AutoCloseable {
                                 StallProbe.ofEventLoop(each, () -> EventLoops.progressOf(each))));
         probes.add(StallProbe.ofEventLoop(loop, loop::handledEvents));
         probes.add(StallProbe.ofReadPool(readPool::backlogPosition));
-        probes.add(StallProbe.ofGarbageCollector());
+        probes.add(StallProbe.ofGarbageCollector(scheduler::nanoTime));
         requireRuntime().stallDetector().start(probes);
     }
 
@@ -667,7 +667,7 @@ public final class StoreNode implements AutoCloseable {
         }
         drained = true;
         awaitBriefly("logging the region time", current.expiry().tickAll());
-        current.transferAllLeadership(options.electionTimeout());
+        awaitBriefly("leadership transfer", current.transferAllLeadership());
         long deadlineNanos = scheduler.nanoTime() + STOP_GRACE.toNanos();
         while (!writeAdmission.isIdle()) {
             if (scheduler.nanoTime() - deadlineNanos >= 0) {

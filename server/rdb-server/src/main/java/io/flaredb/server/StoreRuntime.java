@@ -26,7 +26,9 @@ import io.flaredb.server.placement.ServiceDirectory;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
+import io.flaredb.server.region.ChangeContext;
 import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.server.region.DescriptorSync;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RangeChangeCoordinator;
@@ -40,22 +42,17 @@ import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** The components that a store creates after it has joined a cluster. */
 record StoreRuntime(
         RaftHost host,
         PeerRegistry regions,
         ReplicaLifecycle lifecycle,
+        ChangeContext changes,
         ConfChangeCoordinator confChanges,
         RangeChangeCoordinator rangeChanges,
         MembershipVerifier verifier,
@@ -66,7 +63,6 @@ record StoreRuntime(
         RegionRecoverer recoverer,
         BanDetector banDetector,
         ExpiryScheduler expiry) {
-    private static final Logger log = LoggerFactory.getLogger(StoreRuntime.class);
 
     /**
      * Creates the components without starting them.
@@ -99,11 +95,9 @@ record StoreRuntime(
                 new HeartbeatScheduler(
                         options.environment().scheduler(), options.heartbeatInterval());
         StoreAdminClient storeAdmin = transport.admin();
+        ChangeContext changes = new ChangeContext(loop, storeAdmin, options.electionTimeout());
         ConfChangeCoordinator confChanges =
-                new ConfChangeCoordinator(
-                        storeAdmin,
-                        () -> pd.allocatePeerId(self.clusterId()),
-                        options.electionTimeout());
+                new ConfChangeCoordinator(changes, () -> pd.allocatePeerId(self.clusterId()));
         PeerRegistry regions =
                 new PeerRegistry(
                         loop,
@@ -112,15 +106,12 @@ record StoreRuntime(
                         host,
                         historyRetention,
                         options.environment().clock(),
-                        region -> {
-                            leases.onRegionChanged(region);
-                            onRegionChanged(region, confChanges, heartbeats);
-                        },
+                        leases::onRegionChanged,
                         onFatal);
         ReplicaLifecycle lifecycle =
                 new ReplicaLifecycle(loop, engine, self.storeId(), regions, onFatal);
         MembershipVerifier verifier =
-                new MembershipVerifier(loop, self.storeId(), regions, lifecycle, storeAdmin);
+                new MembershipVerifier(changes, self.storeId(), regions, lifecycle);
         RangeChangeCoordinator rangeChanges =
                 new RangeChangeCoordinator(
                         engine,
@@ -133,7 +124,13 @@ record StoreRuntime(
                                 verifier,
                                 storeAdmin,
                                 key -> pd.region(self.clusterId(), key)));
-        StallDetector stallDetector = new StallDetector(engine, regions::all, confChanges);
+        StallDetector stallDetector =
+                new StallDetector(
+                        loop.scheduler(),
+                        engine,
+                        regions::all,
+                        storeAdmin,
+                        options.electionTimeout());
         RegionRecoverer recoverer =
                 new RegionRecoverer(engine, regions, lifecycle, options.environment());
         BanDetector banDetector =
@@ -155,17 +152,17 @@ record StoreRuntime(
                         verifier,
                         heartbeats::trigger,
                         stallDetector::isStalled,
-                        options.environment().condition(),
                         recoverer,
                         banDetector,
                         traffic,
                         options.sessionTtl(),
-                        options.environment().clock(),
+                        options.environment(),
                         onFatal);
         return new StoreRuntime(
                 host,
                 regions,
                 lifecycle,
+                changes,
                 confChanges,
                 rangeChanges,
                 verifier,
@@ -216,23 +213,16 @@ record StoreRuntime(
         }
     }
 
-    /** Called when a region's leader or configuration has changed. */
-    private static void onRegionChanged(
-            RegionPeer region, ConfChangeCoordinator confChanges, HeartbeatScheduler heartbeats) {
-        if (region.isLeader()) {
-            Thread.ofVirtual()
-                    .name("leader-init")
-                    .start(() -> {
-                        ConfChangeCoordinator.syncDescriptor(region);
-                        confChanges.transferToPreferredLeader(region);
-                    });
-        }
-        heartbeats.trigger();
-    }
-
     private void onRegionsChanged(List<RegionPeer> changed) {
         lifecycle.followLog();
         rangeChanges.continueMerges();
+        for (RegionPeer region : changed) {
+            if (region.isLeader()) {
+                DescriptorSync.propose(region);
+                confChanges.transferToPreferredLeader(region);
+            }
+        }
+        heartbeats.trigger();
     }
 
     /** Starts the replicas and the heartbeats. */
@@ -244,31 +234,14 @@ record StoreRuntime(
         compactor.start();
     }
 
-    /**
-     * Transfers leadership of all replicated regions to other stores, waiting up to {@code
-     * timeout}.
-     */
-    void transferAllLeadership(Duration timeout) {
-        List<CompletableFuture<?>> transfers =
+    /** Transfers leadership of all replicated regions to other stores. */
+    CompletableFuture<?> transferAllLeadership() {
+        return CompletableFuture.allOf(
                 regions.all().stream()
                         .filter(region ->
                                 region.isLeader() && region.descriptor().getPeersCount() > 1)
-                        .<CompletableFuture<?>>map(region ->
-                                CompletableFuture.runAsync(
-                                        () -> confChanges.transferLeaderToAnyPeer(region),
-                                        work ->
-                                                Thread.ofVirtual()
-                                                        .name("leader-transfer")
-                                                        .start(work)))
-                        .toList();
-        try {
-            CompletableFuture.allOf(transfers.toArray(CompletableFuture[]::new))
-                    .get(timeout.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (ExecutionException | TimeoutException e) {
-            log.info("leadership transfer did not complete for all regions: {}", e.toString());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
+                        .map(confChanges::transferLeaderToAnyPeer)
+                        .toArray(CompletableFuture<?>[]::new));
     }
 
     /** Stops the replicas. */

@@ -7,6 +7,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.region.ChangeContext;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
@@ -186,5 +187,9 @@ public final class TestStores implements AutoCloseable {
 
     public static PeerRegistry registryOf(StoreNode node) {
         return node.requireRuntime().regions();
+    }
+
+    public static ChangeContext changesOf(StoreNode node) {
+        return node.requireRuntime().changes();
     }
 }

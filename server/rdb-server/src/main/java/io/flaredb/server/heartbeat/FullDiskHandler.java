@@ -1,12 +1,14 @@
 package io.flaredb.server.heartbeat;
 
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import java.util.List;
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -20,11 +22,16 @@ final class FullDiskHandler {
     private final DiskSpaceMonitor space;
     private final PeerRegistry regions;
     private final ConfChangeCoordinator confChanges;
-    private Thread reserveFileWriter = Thread.ofVirtual().unstarted(() -> {});
+    private final TaskScheduler scheduler;
+    private Future<?> reserveFileWrite = CompletableFuture.completedFuture(null);
     private boolean wasFull;
 
     FullDiskHandler(
-            DiskSpaceMonitor space, PeerRegistry regions, ConfChangeCoordinator confChanges) {
+            TaskScheduler scheduler,
+            DiskSpaceMonitor space,
+            PeerRegistry regions,
+            ConfChangeCoordinator confChanges) {
+        this.scheduler = scheduler;
         this.space = space;
         this.regions = regions;
         this.confChanges = confChanges;
@@ -42,9 +49,10 @@ final class FullDiskHandler {
             log.info("this store has disk space again and accepts all writes");
         }
         wasFull = problem != null;
-        if (space.shouldFillReserveFile() && !reserveFileWriter.isAlive()) {
-            reserveFileWriter =
-                    Thread.ofVirtual().name("reserve-file").start(space::fillReserveFile);
+        if (space.shouldFillReserveFile() && reserveFileWrite.isDone()) {
+            reserveFileWrite =
+                    CompletableFuture.runAsync(
+                            space::fillReserveFile, scheduler.virtualThreads("reserve-file"));
         }
     }
 
@@ -54,19 +62,7 @@ final class FullDiskHandler {
             return;
         }
         // A random choice avoids retrying a lagging follower every time.
-        long storeId =
-                successors.get(ThreadLocalRandom.current().nextInt(successors.size())).storeId();
-        Thread.ofVirtual()
-                .name("leader-transfer")
-                .start(() -> {
-                    try {
-                        confChanges.transferLeader(region, storeId);
-                    } catch (RuntimeException e) {
-                        log.debug(
-                                "leadership transfer of region {} failed and will be retried",
-                                region.id(),
-                                e);
-                    }
-                });
+        long storeId = successors.get(scheduler.random().nextInt(successors.size())).storeId();
+        var _ = confChanges.transferLeader(region, storeId); // the next check retries
     }
 }

@@ -16,6 +16,7 @@ import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -27,6 +28,7 @@ import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.server.region.DescriptorSync;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RangeChangeCoordinator;
@@ -47,6 +49,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
@@ -85,6 +88,7 @@ public final class HeartbeatTask implements Runnable {
     private static final long SESSION_EXPIRY_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final TimeSource clock;
+    private final Executor maintenanceThreads;
     private final StoreIdentity self;
     private final long incarnation;
     private final ClusterVersion clusterVersion;
@@ -153,14 +157,14 @@ public final class HeartbeatTask implements Runnable {
             MembershipVerifier verifier,
             Runnable triggerHeartbeat,
             BooleanSupplier isStalled,
-            ServerCondition condition,
             RegionRecoverer recoverer,
             BanDetector banDetector,
             TrafficMeter traffic,
             Duration sessionTtl,
-            TimeSource clock,
+            ServerEnvironment environment,
             Consumer<Throwable> onFatal) {
-        this.clock = clock;
+        this.clock = environment.clock();
+        this.maintenanceThreads = environment.scheduler().platformThreads("region-maintenance");
         this.lastMaintenanceNanos = clock.nanoTime() - MAINTENANCE_INTERVAL_NANOS;
         this.self = self;
         this.incarnation = incarnation;
@@ -179,12 +183,16 @@ public final class HeartbeatTask implements Runnable {
         this.splitter = new AutoSplitter(engine.rangeEstimator(), sizes, rangeChanges, clock);
         this.lastSessionExpiryNanos = clock.nanoTime() - SESSION_EXPIRY_INTERVAL_NANOS;
         this.isStalled = isStalled;
-        this.condition = condition;
+        this.condition = environment.condition();
         this.recoverer = recoverer;
         this.banDetector = banDetector;
         this.traffic = traffic;
         this.fullDiskHandler =
-                new FullDiskHandler(engine.replicas().diskSpace(), regions, confChanges);
+                new FullDiskHandler(
+                        environment.scheduler(),
+                        engine.replicas().diskSpace(),
+                        regions,
+                        confChanges);
         this.sessionTtl = sessionTtl;
         this.onFatal = onFatal;
     }
@@ -259,7 +267,7 @@ public final class HeartbeatTask implements Runnable {
         }
         lastMaintenanceNanos = clock.nanoTime();
         try {
-            Thread.ofPlatform().daemon().name("region-maintenance").start(this::runMaintenance);
+            maintenanceThreads.execute(this::runMaintenance);
         } catch (OutOfMemoryError e) { // cannot create a thread; the next heartbeat retries
             maintenanceRunning.set(false);
         }
@@ -446,7 +454,7 @@ public final class HeartbeatTask implements Runnable {
     }
 
     private RegionHeartbeatRequest heartbeatOf(RegionPeer region, long term) {
-        ConfChangeCoordinator.syncDescriptor(region);
+        DescriptorSync.propose(region);
         RegionHeartbeatRequest.Builder request =
                 steps.newHeartbeat(region)
                         .setClusterId(self.clusterId())

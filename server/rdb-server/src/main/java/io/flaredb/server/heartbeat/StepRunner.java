@@ -1,5 +1,6 @@
 package io.flaredb.server.heartbeat;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.rpc.LogBurstLimiter;
@@ -9,14 +10,16 @@ import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
 /**
  * Executes the scheduler steps that arrive in responses to region heartbeats, and reports their
- * outcome in the following heartbeats. Each step runs on its own virtual thread. Thread-safe.
+ * outcome in the following heartbeats. Thread-safe.
  */
 final class StepRunner {
     private static final Logger log = LoggerFactory.getLogger(StepRunner.class);
@@ -59,33 +62,33 @@ final class StepRunner {
                         || response.hasTransferLeaderTo()
                         || response.getMergeRegionId() != 0)
                 && running.add(region.id().value())) {
-            Thread.ofVirtual().name("scheduler-step").start(() -> run(region, response));
+            run(region, response).whenComplete((_, failure) -> onEnded(region, response, failure));
         }
     }
 
-    private void run(RegionPeer region, RegionHeartbeatResponse response) {
+    private CompletableFuture<?> run(RegionPeer region, RegionHeartbeatResponse response) {
+        if (response.hasReplace()) {
+            return confChanges.replace(region, response.getReplace());
+        }
+        return response.getMergeRegionId() != 0
+                ? rangeChanges
+                        .flusher()
+                        .loop()
+                        .offload(() -> rangeChanges.merge(region, response.getMergeRegionId()))
+                : confChanges.transferLeader(region, response.getTransferLeaderTo().getStoreId());
+    }
+
+    private void onEnded(
+            RegionPeer region, RegionHeartbeatResponse response, @Nullable Throwable failure) {
         long regionId = region.id().value();
-        try {
-            if (response.hasReplace()) {
-                confChanges.replace(region, response.getReplace());
-            } else if (response.getMergeRegionId() != 0) {
-                rangeChanges.merge(region, response.getMergeRegionId());
-            } else {
-                confChanges.transferLeader(region, response.getTransferLeaderTo().getStoreId());
-            }
-        } catch (RegionException e) {
-            log.debug(
-                    "region {}: step skipped because the leader is busy or has changed",
-                    region.id(),
-                    e);
-        } catch (RuntimeException e) {
-            String error = String.valueOf(e.getMessage());
+        // After a region error, the leader is busy or has changed.
+        if (failure != null && !(Futures.unwrap(failure) instanceof RegionException)) {
+            String error = String.valueOf(Futures.unwrap(failure).getMessage());
             FAILURE_LOG.log("region {}: scheduler step failed: {}", region.id(), error);
             unreportedErrors.put(
                     regionId, error.substring(0, Math.min(error.length(), MAX_ERROR_LENGTH)));
-        } finally {
-            running.remove(regionId);
         }
+        running.remove(regionId);
         // Only after progress, because a failed step would otherwise be retried without a delay.
         if (response.getReplace().hasEpoch()
                 && !response.getReplace().getEpoch().equals(region.descriptor().getEpoch())) {

@@ -33,20 +33,16 @@ public final class MembershipVerifier {
     private final PeerRegistry regions;
     private final ControlLoop loop;
     private final ReplicaLifecycle lifecycle;
-    private final StoreAdminClient otherStores;
+    private final ChangeContext context;
     private volatile boolean decommissioning;
 
     public MembershipVerifier(
-            ControlLoop loop,
-            long storeId,
-            PeerRegistry regions,
-            ReplicaLifecycle lifecycle,
-            StoreAdminClient otherStores) {
-        this.loop = loop;
+            ChangeContext context, long storeId, PeerRegistry regions, ReplicaLifecycle lifecycle) {
+        this.loop = context.loop;
         this.lifecycle = lifecycle;
         this.storeId = storeId;
         this.regions = regions;
-        this.otherStores = otherStores;
+        this.context = context;
     }
 
     /** Sets whether this store rejects new replicas because it is being decommissioned. */
@@ -74,7 +70,7 @@ public final class MembershipVerifier {
             return CompletableFuture.completedFuture(view.build());
         }
         // Read in the order in which a new peer passes the stages, so that it cannot be missed.
-        Peer joining = replica.joiningPeer();
+        Peer joining = context.joiningPeers.get(replica);
         if (joining == null) {
             replica.checkIsMember();
         } else {
@@ -231,7 +227,7 @@ public final class MembershipVerifier {
 
     /** Returns the group's descriptor, without the replica. */
     private CompletableFuture<Region> confirmRemoval(RegionPeer replica, Region hint) {
-        return new RemovalCheck(loop, otherStores, replica, hint)
+        return new RemovalCheck(loop, context.otherStores, replica, hint)
                 .start()
                 .thenApply(evidence -> {
                     if (evidence.getConfirmedLeader()) {
@@ -243,7 +239,7 @@ public final class MembershipVerifier {
 
     /** Completes on the loop, with an empty view if the store provides none. */
     private CompletableFuture<GetMembershipResponse> query(long store, long regionId) {
-        return otherStores
+        return context.otherStores
                 .membership(store, regionId)
                 .handleAsync(
                         (view, failure) ->

@@ -1,7 +1,6 @@
 package io.flaredb.server.region;
 
 import io.flaredb.kv.apply.ApplyResult;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
@@ -16,6 +15,7 @@ final class PendingProposals {
     private final RegionPeer region;
     private final AtomicInteger inFlight = new AtomicInteger();
     private final AtomicInteger pauses = new AtomicInteger(); // concurrent transfers
+    private volatile CompletableFuture<Void> drained = new CompletableFuture<>();
 
     PendingProposals(RegionPeer region) {
         this.region = region;
@@ -35,7 +35,9 @@ final class PendingProposals {
         inFlight.incrementAndGet();
         return submit(proposal)
                 .handle((applied, failure) -> {
-                    inFlight.decrementAndGet();
+                    if (inFlight.decrementAndGet() == 0 && pauses.get() > 0) {
+                        drained.complete(null);
+                    }
                     onComplete.run();
                     if (failure != null) {
                         throw RegionErrors.of(region, failure);
@@ -59,10 +61,15 @@ final class PendingProposals {
         }
     }
 
-    /** See {@link RegionPeer#pauseProposals}. */
-    void pause(Duration timeout) {
+    synchronized CompletableFuture<Void> pause() {
+        if (drained.isDone()) {
+            drained = new CompletableFuture<>();
+        }
         pauses.incrementAndGet();
-        var _ = Polling.await(timeout, () -> inFlight.get() == 0);
+        if (inFlight.get() == 0) {
+            drained.complete(null);
+        }
+        return drained;
     }
 
     void resume() {

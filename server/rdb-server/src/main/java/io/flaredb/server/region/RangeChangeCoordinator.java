@@ -140,7 +140,7 @@ public final class RangeChangeCoordinator {
     }
 
     private static void checkCanChange(RegionPeer region) {
-        ConfChangeCoordinator.checkNotMerging(region);
+        RegionChange.checkNotMerging(region);
         region.checkNotRestoring();
         region.space().checkSpaceForData();
     }

@@ -28,7 +28,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -57,8 +56,6 @@ public final class RegionPeer {
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
     private final AtomicBoolean changing = new AtomicBoolean();
-    private final AtomicInteger initialTransfers = new AtomicInteger();
-    private volatile @Nullable Peer joiningPeer;
     private volatile boolean removed; // the data is deleted or about to be
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
 
@@ -330,13 +327,6 @@ public final class RegionPeer {
         pins.close();
     }
 
-    /**
-     * Counts an attempt to transfer a new region to its preferred leader, and returns the total.
-     */
-    int countInitialTransfer() {
-        return initialTransfers.incrementAndGet();
-    }
-
     /** Begins a configuration change or transfer. Returns false if one is already in progress. */
     boolean tryBeginChange() {
         return changing.compareAndSet(false, true);
@@ -348,15 +338,6 @@ public final class RegionPeer {
 
     void endChange() {
         changing.set(false);
-    }
-
-    /** Returns the peer that this leader is adding, or null if there is none. */
-    @Nullable Peer joiningPeer() {
-        return joiningPeer;
-    }
-
-    void setJoiningPeer(@Nullable Peer peer) {
-        joiningPeer = peer;
     }
 
     /**

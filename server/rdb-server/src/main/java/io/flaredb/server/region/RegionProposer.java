@@ -6,7 +6,6 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.group.RaftGroup;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -128,15 +127,12 @@ public final class RegionProposer {
         drainingTransactions = value;
     }
 
-    /**
-     * Rejects new proposals and waits up to {@code timeout} for those in flight, whose outcome a
-     * leadership transfer would make unknown. Must be followed by {@link #resumeProposals}.
-     */
-    void pauseProposals(Duration timeout) {
-        pendingProposals.pause(timeout);
+    /** Rejects new proposals until {@link #resume}. The result completes when none is in flight. */
+    public CompletableFuture<Void> pause() {
+        return pendingProposals.pause();
     }
 
-    void resumeProposals() {
+    public void resume() {
         pendingProposals.resume();
     }
 

@@ -93,47 +93,48 @@ public final class RegionService extends FlareRegionImplBase {
     @Override
     public void transferLeader(
             TransferLeaderRequest request, StreamObserver<TransferLeaderResponse> out) {
-        runBlocking(
+        run(
                 request,
                 request.getContext().getClusterId(),
                 out,
                 error -> TransferLeaderResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
-                    confChanges.transferLeader(region, request.getStoreId());
-                    return TransferLeaderResponse.getDefaultInstance();
+                    return confChanges
+                            .transferLeader(region, request.getStoreId())
+                            .thenApply(_ -> TransferLeaderResponse.getDefaultInstance());
                 });
     }
 
     @Override
     public void addPeer(AddPeerRequest request, StreamObserver<AddPeerResponse> out) {
-        runBlocking(
+        run(
                 request,
                 request.getContext().getClusterId(),
                 out,
                 error -> AddPeerResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
-                    return AddPeerResponse.newBuilder()
-                            .setRegion(confChanges.addPeer(region, request.getStoreId()))
-                            .build();
+                    return confChanges
+                            .addPeer(region, request.getStoreId())
+                            .thenApply(
+                                    after -> AddPeerResponse.newBuilder().setRegion(after).build());
                 });
     }
 
     @Override
     public void removePeer(RemovePeerRequest request, StreamObserver<RemovePeerResponse> out) {
-        runBlocking(
+        run(
                 request,
                 request.getContext().getClusterId(),
                 out,
                 error -> RemovePeerResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
-                    return RemovePeerResponse.newBuilder()
-                            .setRegion(
-                                    confChanges.removePeer(
-                                            region, request.getStoreId(), request.getForce()))
-                            .build();
+                    return confChanges
+                            .removePeer(region, request.getStoreId(), request.getForce())
+                            .thenApply(after ->
+                                    RemovePeerResponse.newBuilder().setRegion(after).build());
                 });
     }
 

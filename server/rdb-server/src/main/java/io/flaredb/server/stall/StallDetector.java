@@ -2,18 +2,20 @@ package io.flaredb.server.stall;
 
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.LogBurstLimiter;
-import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.region.ChangeContext;
+import io.flaredb.server.region.LeaderTransfer;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.StoreAdminClient;
 import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -26,7 +28,8 @@ import org.slf4j.event.Level;
  * neither the disk, nor the state machine, nor the server's event loops, so the store would
  * otherwise remain leader.
  *
- * <p>The detector samples its {@link StallProbe}s once per second on its own thread.
+ * <p>The detector samples its {@link StallProbe}s once per second on a loop of its own, because it
+ * must also act while the control loop is blocked.
  */
 public final class StallDetector implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(StallDetector.class);
@@ -41,10 +44,8 @@ public final class StallDetector implements AutoCloseable {
 
     private final StorageEngine engine;
     private final Supplier<Collection<RegionPeer>> regions;
-    private final ConfChangeCoordinator confChanges;
-    private final ScheduledExecutorService timer =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().name("stall-detector").daemon().factory());
+    private final ControlLoop timer;
+    private final ChangeContext transfers;
 
     // Owned by the timer thread.
     private final StallProbe disk;
@@ -55,13 +56,16 @@ public final class StallDetector implements AutoCloseable {
 
     /** Creates a detector that watches the disk and the state machines once it is started. */
     public StallDetector(
+            TaskScheduler scheduler,
             StorageEngine engine,
             Supplier<Collection<RegionPeer>> regions,
-            ConfChangeCoordinator confChanges) {
+            StoreAdminClient otherStores,
+            Duration electionTimeout) {
         this.engine = engine;
         this.regions = regions;
-        this.confChanges = confChanges;
-        this.disk = StallProbe.ofDisk(() -> engine.replicas().logBusyNanos());
+        this.timer = new ControlLoop(scheduler, "stall-detector");
+        this.transfers = new ChangeContext(timer, otherStores, electionTimeout);
+        this.disk = StallProbe.ofDisk(() -> engine.replicas().logBusyNanos(), scheduler::nanoTime);
     }
 
     /**
@@ -71,18 +75,7 @@ public final class StallDetector implements AutoCloseable {
      */
     public void start(List<StallProbe> storeProbes) {
         probes.addAll(storeProbes);
-        // A fixed delay, unlike a fixed rate, does not catch up on checks after a pause.
-        timer.scheduleWithFixedDelay(
-                () -> {
-                    try {
-                        check();
-                    } catch (RuntimeException | Error e) { // would cancel the schedule
-                        log.debug("stall check failed", e);
-                    }
-                },
-                1,
-                1,
-                TimeUnit.SECONDS);
+        timer.repeat(Duration.ofSeconds(1), this::check);
     }
 
     private void check() {
@@ -119,7 +112,7 @@ public final class StallDetector implements AutoCloseable {
     /** Stops the checks and waits for a running one. */
     @Override
     public void close() {
-        timer.shutdownNow();
+
         timer.close();
     }
 
@@ -147,7 +140,9 @@ public final class StallDetector implements AutoCloseable {
                 checksUntilNextTransfer--;
             } else if (problem != null && region.isElected()) {
                 TRANSFER_LOG.log("{}; transferring leadership of region {}", problem, region.id());
-                Thread.ofVirtual().name("leader-transfer").start(this::transferLeadership);
+                new LeaderTransfer(transfers, region, null)
+                        .start()
+                        .whenComplete((_, failure) -> onTransferEnded(failure));
                 checksUntilNextTransfer = CHECKS_BETWEEN_TRANSFERS;
             }
             return problem != null;
@@ -165,17 +160,13 @@ public final class StallDetector implements AutoCloseable {
             return indexAtDiskStall != index;
         }
 
-        private void transferLeadership() {
-            try {
-                confChanges.transferLeaderToAnyPeer(region);
-            } catch (RuntimeException e) {
-                if (region
-                        .isElected()) { // otherwise it succeeded, and the stall delayed the result
-                    log.info(
-                            "leadership transfer of region {} failed: {}",
-                            region.id(),
-                            e.getMessage());
-                }
+        private void onTransferEnded(@Nullable Throwable failure) {
+            // The stall can also delay the result of a successful transfer.
+            if (failure != null && region.isElected()) {
+                log.info(
+                        "leadership transfer of region {} failed: {}",
+                        region.id(),
+                        failure.getMessage());
             }
         }
     }

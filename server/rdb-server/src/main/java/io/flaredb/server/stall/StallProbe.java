@@ -95,14 +95,14 @@ public final class StallProbe {
      *
      * @param busyNanos how long the current write or fsync has been running
      */
-    static StallProbe ofDisk(LongSupplier busyNanos) {
-        Delta elapsed = new Delta(System::nanoTime);
+    static StallProbe ofDisk(LongSupplier busyNanos, LongSupplier nanoClock) {
+        Delta elapsed = new Delta(nanoClock);
         return new StallProbe(
                 "disk is stalled", DISK_SAMPLES, () -> elapsed.next() < busyNanos.getAsLong());
     }
 
     /** Returns a probe of the time that this JVM spends in garbage collection pauses. */
-    public static StallProbe ofGarbageCollector() {
+    public static StallProbe ofGarbageCollector(LongSupplier nanoClock) {
         List<GarbageCollectorMXBean> pauses =
                 ManagementFactory.getGarbageCollectorMXBeans().stream()
                         // ZGC and Shenandoah report their concurrent work under this name.
@@ -114,7 +114,7 @@ public final class StallProbe {
                                 pauses.stream()
                                         .mapToLong(GarbageCollectorMXBean::getCollectionTime)
                                         .sum()),
-                System::nanoTime);
+                nanoClock);
     }
 
     static StallProbe ofGarbageCollector(LongSupplier pausedNanos, LongSupplier nanoClock) {

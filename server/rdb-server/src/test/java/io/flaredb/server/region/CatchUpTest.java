@@ -43,7 +43,9 @@ class CatchUpTest {
                     }
                 };
         Region updated =
-                admin.coordinatorOn(stores.node(1), NEW.getId()).addPeer(stores.leader(), 2);
+                resultOf(
+                        admin.coordinatorOn(stores.node(1), NEW.getId())
+                                .addPeer(stores.leader(), 2));
 
         assertThat(updated.getPeersList()).contains(NEW);
         assertThat(admin.created).hasSizeGreaterThan(1).containsOnly(NEW);

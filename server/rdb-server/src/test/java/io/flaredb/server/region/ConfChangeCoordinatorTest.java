@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
@@ -57,7 +58,7 @@ class ConfChangeCoordinatorTest {
 
     @Test
     void destroysReplicaThatDoesNotCatchUp() {
-        assertThatThrownBy(() -> changes.addPeer(region, UNRESPONSIVE_STORE))
+        assertThatThrownBy(() -> resultOf(changes.addPeer(region, UNRESPONSIVE_STORE)))
                 .isInstanceOf(ChangeFailedException.class);
         assertThat(admin.created).containsOnly(NEW); // repeated calls probe the store
         assertThat(admin.destroyed).containsExactly(NEW);
@@ -66,12 +67,15 @@ class ConfChangeCoordinatorTest {
     @Test
     void rejectsLeaderTransferDuringConfChange() {
         long own = region.self().getStoreId();
-        changes.transferLeader(region, own); // already the leader
+        resultOf(changes.transferLeader(region, own)); // already the leader
         List<Throwable> rejections = new CopyOnWriteArrayList<>();
         admin.onCreate =
-                (_, _) -> rejections.add(catchThrowable(() -> changes.transferLeader(region, own)));
+                (_, _) ->
+                        rejections.add(
+                                catchThrowable(
+                                        () -> resultOf(changes.transferLeader(region, own))));
 
-        assertThatThrownBy(() -> changes.addPeer(region, UNRESPONSIVE_STORE))
+        assertThatThrownBy(() -> resultOf(changes.addPeer(region, UNRESPONSIVE_STORE)))
                 .isInstanceOf(ChangeFailedException.class);
         assertThat(rejections)
                 .isNotEmpty()
@@ -82,8 +86,7 @@ class ConfChangeCoordinatorTest {
 
     @Test
     void keepsReplicaWhenOutcomeIsUnknown() {
-        CompletableFuture<Region> adding =
-                CompletableFuture.supplyAsync(() -> changes.addPeer(region, UNRESPONSIVE_STORE));
+        CompletableFuture<Region> adding = changes.addPeer(region, UNRESPONSIVE_STORE);
         await().atMost(Duration.ofSeconds(30)).until(() -> !admin.created.isEmpty());
         node.close();
 

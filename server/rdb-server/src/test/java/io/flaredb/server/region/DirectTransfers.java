@@ -1,7 +1,6 @@
 package io.flaredb.server.region;
 
 import io.flaredb.raft.RaftFailure;
-import java.time.Duration;
 import java.util.concurrent.CompletionException;
 
 /** Transfers leadership without the coordinator, which first waits for an election timeout. */
@@ -10,11 +9,11 @@ public final class DirectTransfers {
 
     /** Runs an action while the leader rejects proposals, as it does before a transfer. */
     public static void withProposalsPaused(RegionPeer leader, Runnable action) {
-        leader.proposer().pauseProposals(Duration.ZERO);
+        leader.proposer().pause();
         try {
             action.run();
         } finally {
-            leader.proposer().resumeProposals();
+            leader.proposer().resume();
         }
     }
 

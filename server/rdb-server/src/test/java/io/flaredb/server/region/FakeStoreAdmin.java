@@ -20,7 +20,11 @@ final class FakeStoreAdmin implements StoreAdminClient {
 
     /** Returns a coordinator that calls this client, and allocates only one peer ID. */
     ConfChangeCoordinator coordinatorOn(StoreNode node, long peerId) {
-        return new ConfChangeCoordinator(this, () -> peerId, Duration.ofSeconds(1));
+        return new ConfChangeCoordinator(contextOn(node), () -> peerId);
+    }
+
+    ChangeContext contextOn(StoreNode node) {
+        return new ChangeContext(node.controlLoop(), this, Duration.ofSeconds(1));
     }
 
     @Override

@@ -11,7 +11,6 @@ import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.AfterEach;
@@ -36,13 +35,15 @@ class LaggingDescriptorTest {
         changes = admin.coordinatorOn(stores.start(1), 8);
         stores.start(2);
         RegionPeer leader = stores.leader();
-        leader.proposer().pauseProposals(Duration.ZERO); // also blocks descriptor updates
-        leader.setJoiningPeer(VOTER); // or its store may remove the replica
+        leader.proposer().pause(); // also blocks descriptor updates
+        ChangeContext context = TestStores.changesOf(stores.node(1));
+        // Otherwise the voter's store may remove the replica.
+        context.loop.execute(() -> context.joiningPeers.put(leader, VOTER));
         resultOf(TestStores.lifecycleOf(stores.node(2)).create(leader.descriptor(), VOTER, 0));
         await().atMost(TestStores.DEADLINE)
                 .until(() -> succeeds(leader.group().addPeer(RegionDescriptors.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
-        leader.setJoiningPeer(null);
+        context.loop.execute(context.joiningPeers::clear);
     }
 
     @AfterEach
@@ -53,9 +54,8 @@ class LaggingDescriptorTest {
     @Test
     void doesNotCreateSecondReplicaOnVotersStore() {
         RegionPeer leader = stores.leader();
-        CompletableFuture<Region> adding =
-                CompletableFuture.supplyAsync(() -> changes.addPeer(leader, VOTER.getStoreId()));
-        leader.proposer().resumeProposals();
+        CompletableFuture<Region> adding = changes.addPeer(leader, VOTER.getStoreId());
+        leader.proposer().resume();
 
         assertThat(adding)
                 .succeedsWithin(TestStores.DEADLINE)
@@ -66,12 +66,12 @@ class LaggingDescriptorTest {
     @Test
     void returnsServerIsBusyWhileDescriptorLags() {
         RegionPeer leader = stores.leader();
-        assertThatThrownBy(() -> changes.addPeer(leader, VOTER.getStoreId()))
+        assertThatThrownBy(() -> resultOf(changes.addPeer(leader, VOTER.getStoreId())))
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e -> assertThat(e.error().hasServerIsBusy()).isTrue());
         assertThat(admin.created).isEmpty();
-        leader.proposer().resumeProposals();
+        leader.proposer().resume();
     }
 
     @Test
@@ -80,8 +80,8 @@ class LaggingDescriptorTest {
         assertThatThrownBy(voter::checkIsMember).isInstanceOf(RegionException.class);
 
         RegionPeer leader = stores.leader();
-        leader.proposer().resumeProposals();
-        ConfChangeCoordinator.syncDescriptor(leader);
+        leader.proposer().resume();
+        DescriptorSync.propose(leader);
         await().atMost(TestStores.DEADLINE)
                 .ignoreException(RegionException.class)
                 .untilAsserted(voter::checkIsMember);
@@ -91,7 +91,7 @@ class LaggingDescriptorTest {
     void lateRejectionOfAnOldDescriptorKeepsTheVoterAMember() {
         RegionPeer voter = stores.node(2).regions().iterator().next();
         Region rejected = voter.descriptor();
-        stores.leader().proposer().resumeProposals();
+        stores.leader().proposer().resume();
         await().atMost(TestStores.DEADLINE)
                 .until(() -> voter.descriptor().getEpoch().getConfVersion() == 2);
 
@@ -115,7 +115,7 @@ class LaggingDescriptorTest {
                         resultOf(TestStores.lifecycleOf(stores.node(2)).remove(before, VOTER)))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThat(stores.node(2).regions()).containsExactly(voter);
-        stores.leader().proposer().resumeProposals();
+        stores.leader().proposer().resume();
     }
 
     /** A snapshot that is in flight during a removal leaves the same descriptor and voters. */
@@ -136,11 +136,10 @@ class LaggingDescriptorTest {
         StoreNode node = stores.node(2);
         var verifier =
                 new MembershipVerifier(
-                        node.controlLoop(),
+                        admin.contextOn(node),
                         2,
                         TestStores.registryOf(node),
-                        TestStores.lifecycleOf(node),
-                        admin);
+                        TestStores.lifecycleOf(node));
 
         verifier.create(region, successor, 1, 0).join();
 

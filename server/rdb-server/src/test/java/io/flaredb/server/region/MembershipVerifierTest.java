@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -114,7 +115,7 @@ class MembershipVerifierTest {
 
             ConfChangeCoordinator changes = stores.node(1).confChanges();
             Peer added =
-                    changes.addPeer(leader, 2).getPeersList().stream()
+                    resultOf(changes.addPeer(leader, 2)).getPeersList().stream()
                             .filter(peer -> peer.getStoreId() == 2)
                             .findFirst()
                             .orElseThrow();
@@ -125,11 +126,13 @@ class MembershipVerifierTest {
                     destroy.setRegion(region(9, peer(1, 1))).setPeer(added),
                     "no other replica confirms");
             assertThatThrownBy(() ->
-                            changes.replace(
-                                    leader, ReplacePeer.newBuilder().setRemove(added).build()))
+                            resultOf(
+                                    changes.replace(
+                                            leader,
+                                            ReplacePeer.newBuilder().setRemove(added).build())))
                     .hasMessageContaining("because it is responding");
 
-            changes.removePeer(leader, 2, true);
+            resultOf(changes.removePeer(leader, 2, true));
             await().atMost(TestStores.DEADLINE).until(() -> stores.node(2).regions().isEmpty());
         }
     }
@@ -147,17 +150,17 @@ class MembershipVerifierTest {
                             .setRegion(leader.descriptor())
                             .setLeaderStoreId(1);
             delayed.setPeer(
-                    changes.addPeer(leader, 2).getPeersList().stream()
+                    resultOf(changes.addPeer(leader, 2)).getPeersList().stream()
                             .filter(peer -> peer.getStoreId() == 2)
                             .findFirst()
                             .orElseThrow());
-            changes.removePeer(leader, 2, true);
+            resultOf(changes.removePeer(leader, 2, true));
             await().atMost(TestStores.DEADLINE).until(() -> stores.node(2).regions().isEmpty());
 
             assertNotCreated(stores, delayed, "store 1 has not confirmed");
 
             // Nor does the request displace the store's next peer.
-            changes.addPeer(leader, 2);
+            resultOf(changes.addPeer(leader, 2));
             Peer current = stores.node(2).regions().iterator().next().self();
             assertRejected(
                     stores,
@@ -171,9 +174,13 @@ class MembershipVerifierTest {
             // A delayed instruction of the placement driver is ignored as well.
             ReplacePeer.Builder removal =
                     ReplacePeer.newBuilder().setRemove(current).setReplicas(1);
-            changes.replace(leader, removal.setEpoch(delayed.getRegion().getEpoch()).build());
+            resultOf(
+                    changes.replace(
+                            leader, removal.setEpoch(delayed.getRegion().getEpoch()).build()));
             assertThat(leader.descriptor().getPeersList()).contains(current);
-            changes.replace(leader, removal.setEpoch(leader.descriptor().getEpoch()).build());
+            resultOf(
+                    changes.replace(
+                            leader, removal.setEpoch(leader.descriptor().getEpoch()).build()));
             assertThat(leader.descriptor().getPeersList()).doesNotContain(current);
         }
     }
@@ -198,9 +205,10 @@ class MembershipVerifierTest {
                     .ignoreExceptions()
                     .until(() -> {
                         RegionPeer leader = stores.leader();
-                        return stores.node(leader.self().getStoreId())
-                                        .confChanges()
-                                        .removePeer(leader, 3, true)
+                        return resultOf(
+                                                stores.node(leader.self().getStoreId())
+                                                        .confChanges()
+                                                        .removePeer(leader, 3, true))
                                         .getPeersCount()
                                 == 2;
                     });

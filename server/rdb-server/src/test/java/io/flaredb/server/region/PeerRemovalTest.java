@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -70,7 +71,8 @@ class PeerRemovalTest {
 
     @Test
     void rejectsFollowerRemovalThatWouldLoseQuorum() {
-        assertThatThrownBy(() -> node().confChanges().removePeer(leader, liveFollower, true))
+        assertThatThrownBy(
+                        () -> resultOf(node().confChanges().removePeer(leader, liveFollower, true)))
                 .isInstanceOf(ChangeRejectedException.class)
                 .hasMessage(
                         "removing the replica of region 1 on store %d would lose"
@@ -83,7 +85,7 @@ class PeerRemovalTest {
     @Test
     void rejectsLeaderRemovalThatWouldLoseQuorum() {
         long self = leader.self().getStoreId();
-        assertThatThrownBy(() -> node().confChanges().removePeer(leader, self, true))
+        assertThatThrownBy(() -> resultOf(node().confChanges().removePeer(leader, self, true)))
                 .isInstanceOf(ChangeRejectedException.class)
                 .hasMessageContaining("are not responding: 3");
         assertThat(leader.isLeader()).isTrue();
@@ -93,7 +95,7 @@ class PeerRemovalTest {
     @Test
     void defersAnUnforcedRemovalUntilTheReplicaCountIsKnown() {
         // The placement driver of this test reports no replica count.
-        assertThatThrownBy(() -> node().confChanges().removePeer(leader, 3, false))
+        assertThatThrownBy(() -> resultOf(node().confChanges().removePeer(leader, 3, false)))
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e -> assertThat(e.error().hasServerIsBusy()).isTrue());
@@ -102,10 +104,12 @@ class PeerRemovalTest {
 
     @Test
     void removesDownReplicaAndThenLiveFollower() {
-        Region without = node().confChanges().removePeer(leader, 3, true);
+        Region without = resultOf(node().confChanges().removePeer(leader, 3, true));
         assertThat(without.getPeersList()).hasSize(2);
         assertAcceptsWrites();
-        assertThat(node().confChanges().removePeer(leader, liveFollower, true).getPeersList())
+        assertThat(
+                        resultOf(node().confChanges().removePeer(leader, liveFollower, true))
+                                .getPeersList())
                 .containsExactly(leader.self());
         assertAcceptsWrites();
         await().atMost(Duration.ofSeconds(30))

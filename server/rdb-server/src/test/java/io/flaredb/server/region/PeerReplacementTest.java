@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -91,7 +92,7 @@ class PeerReplacementTest {
                             .setRemove(Peer.newBuilder().setId(LOST).setStoreId(LOST))
                             .setAdd(Peer.newBuilder().setId(nextPeerId++).setStoreId(NEW))
                             .build();
-            changes(leader).replace(leader, request);
+            resultOf(changes(leader).replace(leader, request));
         });
     }
 
@@ -115,9 +116,9 @@ class PeerReplacementTest {
 
     @Test
     void nextLeaderCompletesInterruptedReplacement() {
-        retryOnLeader(leader -> changes(leader).addPeer(leader, NEW));
+        retryOnLeader(leader -> resultOf(changes(leader).addPeer(leader, NEW)));
         Peer added = RegionDescriptors.peerOn(stores.leader().descriptor(), NEW);
-        retryOnLeader(leader -> changes(leader).transferLeader(leader, NEW));
+        retryOnLeader(leader -> resultOf(changes(leader).transferLeader(leader, NEW)));
 
         replace();
 

@@ -3,6 +3,7 @@ package io.flaredb.server.region;
 import static io.flaredb.server.DirectCalls.EMBEDDED;
 import static io.flaredb.server.DirectCalls.contextOf;
 import static io.flaredb.server.DirectCalls.execute;
+import static io.flaredb.server.DirectCalls.resultOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -273,7 +274,7 @@ class RangeChangeTest {
         put("x");
         RegionBounds next = shrink();
         StoreNode second = stores.start(2);
-        node.confChanges().addPeer(region, 2);
+        resultOf(node.confChanges().addPeer(region, 2));
         second.regions().iterator().next().group().catchUp().join();
 
         assertThat(second.engine().applyState(region.id()).bounds()).isEqualTo(next);
@@ -290,7 +291,7 @@ class RangeChangeTest {
         put("x");
         for (long store : List.of(2L, 3L)) {
             stores.start(store);
-            node.confChanges().addPeer(region, store);
+            resultOf(node.confChanges().addPeer(region, store));
         }
         await().atMost(TestStores.DEADLINE)
                 .until(() -> stores.node(3).engine().get(Bytes.utf8("x")) != null);

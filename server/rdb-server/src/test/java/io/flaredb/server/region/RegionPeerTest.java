@@ -182,9 +182,9 @@ class RegionPeerTest {
                     throw new IllegalStateException("no thread");
                 },
                 completed);
-        peer.proposer().pauseProposals(Duration.ofMinutes(1)); // returns immediately
+        assertThat(peer.proposer().pause()).isDone();
         assertProposalFails(Runnable::run, completed); // rejected while paused
-        peer.proposer().resumeProposals();
+        peer.proposer().resume();
 
         assertThat(completed).hasValue(3);
     }

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static io.flaredb.server.TestStores.DEADLINE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -47,7 +48,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         onLeader(
                 region,
                 leader -> {
-                    nodeOf(leader).confChanges().transferLeader(leader, store);
+                    resultOf(nodeOf(leader).confChanges().transferLeader(leader, store));
                     return store;
                 });
         eventually(() -> replica(store, region).orElseThrow().isLeader());
@@ -134,7 +135,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
                                                 new Command.RawDelete(Bytes.utf8("x"))))
                                 ::join)
                 .hasCauseInstanceOf(RegionException.class);
-        assertThatThrownBy(() -> nodeOf(source).confChanges().removePeer(source, 3, true))
+        assertThatThrownBy(() -> resultOf(nodeOf(source).confChanges().removePeer(source, 3, true)))
                 .isInstanceOf(RegionException.class);
         assertThat(source.tenure()).isNull();
     }
@@ -232,7 +233,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     void replicaThatIsAddedAfterAMergeDoesNotReplayIt() {
         merge(split());
         start(4);
-        onLeader(LEFT, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+        onLeader(LEFT, leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 4)));
         assertConverges(LEFT);
     }
 
@@ -301,9 +302,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         RegionPeer leader = leader(LEFT);
         ConfChangeCoordinator changes = nodeOf(leader).confChanges();
         stores.snapshots().hold();
-        var added =
-                CompletableFuture.supplyAsync(
-                        () -> changes.addPeer(leader, 4), Thread::startVirtualThread);
+        var added = changes.addPeer(leader, 4);
         stores.snapshots().awaitHeld(1);
         return added;
     }
@@ -330,7 +329,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         start(1);
 
         for (long region : List.of(child, LEFT)) {
-            onLeader(region, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+            onLeader(region, leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 4)));
         }
 
         assertConverges(LEFT, child);
@@ -341,10 +340,16 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         start(4);
         var move =
                 CompletableFuture.runAsync(() -> {
-                    onLeader(LEFT, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
                     onLeader(
                             LEFT,
-                            leader -> nodeOf(leader).confChanges().removePeer(leader, 3, true));
+                            leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 4)));
+                    onLeader(
+                            LEFT,
+                            leader ->
+                                    resultOf(
+                                            nodeOf(leader)
+                                                    .confChanges()
+                                                    .removePeer(leader, 3, true)));
                 });
         eventually(() -> replica(4, LEFT).isPresent());
         long child = split();
@@ -487,7 +492,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
             lead(region, 2);
             lead(region, 3);
             onLeader(region, leader -> leader.group().snapshot().thenApply(_ -> true).join());
-            onLeader(region, leader -> nodeOf(leader).confChanges().addPeer(leader, 4));
+            onLeader(region, leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 4)));
         }
         lead(LEFT, 4);
 

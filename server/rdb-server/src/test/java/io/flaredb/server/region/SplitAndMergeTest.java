@@ -58,7 +58,7 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         startCluster(1);
         long child = split();
         start(2);
-        onLeader(child, leader -> nodeOf(leader).confChanges().addPeer(leader, 2));
+        onLeader(child, leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 2)));
         eventually(() -> has(2, "x"));
         assertThat(has(2, "k")).isFalse();
         assertThatThrownBy(() -> stores.node(1).rangeChanges().merge(leader(LEFT), child))

@@ -1,5 +1,6 @@
 package io.flaredb.server.watch;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static io.flaredb.server.watch.WatchFixture.after;
 import static io.flaredb.server.watch.WatchFixture.describe;
 import static io.flaredb.server.watch.WatchFixture.put;
@@ -43,12 +44,12 @@ class ReplicatedWatchTest {
                 RaftGroups.compactLog(region(first));
             }
             List<RegionEvent> earlier = live.events(3);
-            first.confChanges().addPeer(region(first), 2);
+            resultOf(first.confChanges().addPeer(region(first), 2));
             assertThat(region(second).metadata().snapshotInstallCount()).isPositive();
 
             write(first, put("b"), put("c"), new Command.CasDeleteRange(KeyRange.ALL));
             List<RegionEvent> events = live.events(5);
-            first.confChanges().transferLeader(region(first), 2);
+            resultOf(first.confChanges().transferLeader(region(first), 2));
             await().atMost(TestStores.DEADLINE).until(region(second)::isLeader);
 
             assertThat(
