@@ -180,21 +180,20 @@ final class EmbeddedBackend implements Backend {
                         throw new IllegalArgumentException(
                                 "region " + Long.toUnsignedString(target.id()) + " does not exist");
                     }
-                    return node.rangeChanges().merge(region, sourceId);
+                    return node.controlLoop()
+                            .offload(() -> node.rangeChanges().merge(region, sourceId));
                 },
                 deadline);
     }
 
-    /** Runs a blocking change of the region that contains a key. */
+    /** Runs a change of the region that contains a key. */
     private <T> CompletableFuture<T> changeRange(
-            Bytes key, Function<RegionPeer, T> change, Deadline deadline) {
+            Bytes key, Function<RegionPeer, CompletableFuture<T>> change, Deadline deadline) {
         return retry.run(
                 deadline,
                 () -> {
                     fatal.check();
-                    return CompletableFuture.supplyAsync(
-                                    () -> change.apply(node.regionOf(key)),
-                                    Thread::startVirtualThread)
+                    return Futures.started(() -> change.apply(node.regionOf(key)))
                             .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                             .exceptionally(error -> {
                                 throw changeFailure(error);

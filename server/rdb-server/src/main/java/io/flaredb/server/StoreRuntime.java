@@ -114,8 +114,7 @@ record StoreRuntime(
                 new MembershipVerifier(changes, self.storeId(), regions, lifecycle);
         RangeChangeCoordinator rangeChanges =
                 new RangeChangeCoordinator(
-                        engine,
-                        regions,
+                        changes,
                         (parent, key) -> allocateChild(pd, self, parent, key),
                         new ReplicaFlusher(loop, engine, self.storeId(), regions, storeAdmin),
                         new ReplicaReconciler(

@@ -19,12 +19,16 @@ import java.util.List;
 import java.util.Map;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Splits the regions that exceed the maximum size, one at a time. Maintenance thread only. */
+/**
+ * Splits the regions that exceed the maximum size, one at a time. A call must not overlap the
+ * future of the previous one.
+ */
 final class AutoSplitter {
     private static final Logger log = LoggerFactory.getLogger(AutoSplitter.class);
 
@@ -55,10 +59,11 @@ final class AutoSplitter {
     }
 
     /**
-     * Splits the largest region that needs and allows it, and returns false if there is none.
-     * Blocks.
+     * Tries to split the largest region that needs and allows it. Blocks to choose the key.
+     *
+     * @return false if there is no such region
      */
-    boolean splitLargest(List<RegionPeer> led, RegionSettings settings) {
+    CompletableFuture<Boolean> splitLargest(List<RegionPeer> led, RegionSettings settings) {
         retries.values()
                 .removeIf(retry -> clock.nanoTime() - retry.atNanos() >= MAX_BACKOFF.toNanos());
         record Candidate(RegionPeer region, long bytes) {}
@@ -70,11 +75,23 @@ final class AutoSplitter {
                         .sorted(Comparator.comparingLong(Candidate::bytes).reversed())
                         .toList();
         for (Candidate candidate : candidates) {
-            if (trySplit(candidate.region(), settings)) {
-                return true;
+            RegionPeer region = candidate.region();
+            try {
+                Bytes key = splitKey(region.range(), settings);
+                if (key != null) {
+                    return rangeChanges
+                            .split(region, key, true)
+                            .handle((_, failure) -> {
+                                onEnded(region, failure);
+                                return true;
+                            });
+                }
+                postpone(region, FAILURE_BACKOFF);
+            } catch (RuntimeException e) {
+                onEnded(region, e);
             }
         }
-        return false;
+        return CompletableFuture.completedFuture(false);
     }
 
     private boolean isDue(RegionPeer region) {
@@ -87,31 +104,29 @@ final class AutoSplitter {
         return estimate == null ? 0 : estimate.bytes();
     }
 
-    private boolean trySplit(RegionPeer region, RegionSettings settings) {
-        Duration backoff = FAILURE_BACKOFF;
-        try {
-            Bytes key = splitKey(region.range(), settings);
-            if (key != null) {
-                rangeChanges.split(region, key, true);
-                retries.remove(region.id());
-                return true;
-            }
-        } catch (RegionException e) {
-            backoff = BUSY_BACKOFF;
-        } catch (RuntimeException e) {
-            if (failureLog.isDue()) {
-                log.info(
-                        "region {}: the automatic split failed and will be retried: {}",
-                        region.id(),
-                        e.getMessage());
+    private void onEnded(RegionPeer region, @Nullable Throwable failure) {
+        switch (failure) {
+            case null -> retries.remove(region.id());
+            case RegionException _ -> postpone(region, BUSY_BACKOFF);
+            default -> {
+                if (failureLog.isDue()) {
+                    log.info(
+                            "region {}: the automatic split failed and will be retried: {}",
+                            region.id(),
+                            failure.getMessage());
+                }
+                postpone(region, FAILURE_BACKOFF);
             }
         }
+    }
+
+    private void postpone(RegionPeer region, Duration firstBackoff) {
         Retry last = retries.get(region.id());
-        if (last != null) {
-            backoff = Comparators.min(MAX_BACKOFF, last.backoff().multipliedBy(2));
-        }
+        Duration backoff =
+                last == null
+                        ? firstBackoff
+                        : Comparators.min(MAX_BACKOFF, last.backoff().multipliedBy(2));
         retries.put(region.id(), new Retry(clock.nanoTime() + backoff.toNanos(), backoff));
-        return false;
     }
 
     /** Returns null if the range has only one key, or only keys with one protected prefix. */

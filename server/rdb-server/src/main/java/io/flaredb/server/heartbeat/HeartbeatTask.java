@@ -3,6 +3,7 @@ package io.flaredb.server.heartbeat;
 import com.google.common.collect.Lists;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -48,6 +49,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -266,28 +268,30 @@ public final class HeartbeatTask implements Runnable {
             return;
         }
         lastMaintenanceNanos = clock.nanoTime();
-        try {
-            maintenanceThreads.execute(this::runMaintenance);
-        } catch (OutOfMemoryError e) { // cannot create a thread; the next heartbeat retries
-            maintenanceRunning.set(false);
-        }
+        runMaintenance();
     }
 
     private void runMaintenance() {
-        try {
-            List<RegionPeer> led;
-            do {
-                expireIdleSessionsIfDue();
-                led = regions.all().stream().filter(RegionPeer::isLeader).toList();
-                sizes.refresh(
-                        led.stream().map(RegionPeer::descriptor).toList(),
-                        settings.getMaxSizeBytes());
-            } while (autoSplit && splitter.splitLargest(led, settings));
-        } catch (RuntimeException e) { // the store is closing, or its failure is reported elsewhere
-            log.debug("region maintenance failed", e);
-        } finally {
-            maintenanceRunning.set(false);
-        }
+        Futures.started(() -> CompletableFuture.supplyAsync(this::maintain, maintenanceThreads))
+                .thenCompose(split -> split)
+                .whenComplete((again, failure) -> {
+                    if (failure == null && again) {
+                        runMaintenance();
+                    } else { // the store reports a failure elsewhere
+                        maintenanceRunning.set(false);
+                    }
+                });
+    }
+
+    /** Returns whether it has attempted a split. */
+    private CompletableFuture<Boolean> maintain() {
+        expireIdleSessionsIfDue();
+        List<RegionPeer> led = regions.all().stream().filter(RegionPeer::isLeader).toList();
+        sizes.refresh(
+                led.stream().map(RegionPeer::descriptor).toList(), settings.getMaxSizeBytes());
+        return autoSplit
+                ? splitter.splitLargest(led, settings)
+                : CompletableFuture.completedFuture(false);
     }
 
     private void reportStore() {

@@ -1,15 +1,11 @@
 package io.flaredb.server.region;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
@@ -26,12 +22,10 @@ public final class RangeChangeCoordinator {
             new LogBurstLimiter(log, Level.INFO, "splits and merges");
 
     static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(8);
-    private static final Duration ELECTION_WAIT = Duration.ofSeconds(2);
     private static final long MERGE_SWEEP_MILLIS = 250;
     private static final long RECONCILE_MILLIS = 1_000;
 
-    private final StorageEngine engine;
-    private final PeerRegistry regions;
+    private final ChangeContext context;
     private final ChildAllocator allocator;
     private final ReplicaFlusher flusher;
     private final ReplicaReconciler reconciler;
@@ -49,19 +43,16 @@ public final class RangeChangeCoordinator {
         Region allocate(Region parent, Bytes key);
     }
 
-    /** Creates a coordinator without starting a thread. */
     public RangeChangeCoordinator(
-            StorageEngine engine,
-            PeerRegistry regions,
+            ChangeContext context,
             ChildAllocator allocator,
             ReplicaFlusher flusher,
             ReplicaReconciler reconciler) {
-        this.engine = engine;
-        this.regions = regions;
+        this.context = context;
         this.allocator = allocator;
         this.flusher = flusher;
         this.reconciler = reconciler;
-        this.merges = new MergeCoordinator(engine, regions, flusher);
+        this.merges = new MergeCoordinator(flusher.engine(), flusher.regions(), flusher);
     }
 
     /**
@@ -91,52 +82,11 @@ public final class RangeChangeCoordinator {
      * @throws ChangeRejectedException if PD or a majority does not respond
      * @throws ChangeFailedException if the outcome is unknown
      */
-    public SplitRegionResponse split(RegionPeer parent, Bytes key, boolean autoMerge) {
-        return RangeChangeProposer.runExclusively(
+    public CompletableFuture<SplitRegionResponse> split(
+            RegionPeer parent, Bytes key, boolean autoMerge) {
+        return context.runExclusively(
                 parent,
-                proposer -> {
-                    checkSplit(parent, key);
-                    Region child = childOf(proposer.descriptor(), key, autoMerge);
-                    RegionId id = new RegionId(child.getId());
-                    // Writes pause during the split's own flush, so most of the work is done first.
-                    proposer.awaitReplicas(parent.propose(new RaftCommand.Tick()), FLUSH_TIMEOUT);
-                    long index = engine.appliedIndex(parent.id());
-                    parent.proposer().announceCommit();
-                    proposer.awaitReplicas(
-                            flusher.flushMajority(proposer.descriptor(), index), FLUSH_TIMEOUT);
-                    CompletableFuture<Void> started = flusher.flushMajority(child, index);
-                    proposer.proposeWhenIdle(
-                            new RaftCommand.Split(id, key, Bytes.wrap(child.toByteArray())));
-                    proposer.close();
-                    CHANGE_LOG.log("region {}: split off region {}", parent.id(), id);
-                    elect(id, started);
-                    return SplitRegionResponse.newBuilder()
-                            .setLeft(parent.descriptor())
-                            .setRight(child)
-                            .build();
-                });
-    }
-
-    private void checkSplit(RegionPeer parent, Bytes key) {
-        String problem = SizeLimits.keyProblem(key.size());
-        if (problem != null) {
-            throw new IllegalArgumentException(problem);
-        }
-        parent.view().checkContains(key);
-        if (key.equals(parent.range().startInclusive())) {
-            throw new IllegalArgumentException(
-                    "key %s is already the start of region %s; choose a key inside a region"
-                            .formatted(key, parent.id()));
-        }
-        if (Namespace.isDividedAt(key)) {
-            throw new IllegalArgumentException(
-                    "key %s is inside the %s, which cannot be split; choose a key outside it"
-                            .formatted(key, Namespace.containing(key)));
-        }
-        checkCanChange(parent);
-        if (regions.hasLeaderlessChild(parent)) {
-            throw RegionErrors.serverIsBusy();
-        }
+                () -> new RegionSplit(context, flusher, allocator, parent, key, autoMerge).start());
     }
 
     private static void checkCanChange(RegionPeer region) {
@@ -150,25 +100,6 @@ public final class RangeChangeCoordinator {
         if (namespace != null) {
             throw new IllegalArgumentException(
                     "the %s has its own region, which cannot be merged".formatted(namespace));
-        }
-    }
-
-    private Region childOf(Region parent, Bytes key, boolean autoMerge) {
-        Region.Builder child =
-                allocator.allocate(parent, key).toBuilder()
-                        .setStartKey(ByteString.copyFrom(key.unsafeArray()))
-                        .setEndKey(parent.getEndKey())
-                        .setAutoMerge(autoMerge);
-        child.getEpochBuilder().setConfVersion(1).setVersion(parent.getEpoch().getVersion() + 1);
-        return child.build();
-    }
-
-    /** If this fails, the child elects a leader after an election timeout. */
-    private void elect(RegionId id, CompletableFuture<Void> started) {
-        RegionPeer child = regions.find(id);
-        if (child != null && Polling.await(ELECTION_WAIT, started::isDone) && child.isRunning()) {
-            child.group().startFirstElection();
-            var _ = Polling.await(ELECTION_WAIT, () -> child.state().leader() != null);
         }
     }
 

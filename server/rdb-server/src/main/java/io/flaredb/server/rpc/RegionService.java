@@ -140,7 +140,7 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void splitRegion(SplitRegionRequest request, StreamObserver<SplitRegionResponse> out) {
-        runBlocking(
+        run(
                 request,
                 request.getContext().getClusterId(),
                 out,

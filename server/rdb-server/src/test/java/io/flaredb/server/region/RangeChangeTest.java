@@ -102,7 +102,7 @@ class RangeChangeTest {
     }
 
     private void split() {
-        node.rangeChanges().split(region, Bytes.utf8("m"), false);
+        resultOf(node.rangeChanges().split(region, Bytes.utf8("m"), false));
         held.released.complete(null);
     }
 

@@ -312,7 +312,8 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         var added = beginAddingReplica();
         RegionPeer leader = leader(LEFT);
 
-        assertThatThrownBy(() -> nodeOf(leader).rangeChanges().split(leader, SPLIT_KEY, false))
+        assertThatThrownBy(() ->
+                        resultOf(nodeOf(leader).rangeChanges().split(leader, SPLIT_KEY, false)))
                 .isInstanceOf(RegionException.class);
         stores.snapshots().release();
         added.join();

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import static io.flaredb.server.DirectCalls.resultOf;
 import static io.flaredb.server.TestStores.DEADLINE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -121,7 +122,9 @@ abstract class SplitAndMergeFixture {
     }
 
     long split(long region, Bytes key) {
-        return onLeader(region, leader -> nodeOf(leader).rangeChanges().split(leader, key, false))
+        return onLeader(
+                        region,
+                        leader -> resultOf(nodeOf(leader).rangeChanges().split(leader, key, false)))
                 .getRight()
                 .getId();
     }

@@ -44,7 +44,7 @@ class SplitAndMergeTest extends SplitAndMergeFixture {
         RegionPeer right = leader(child);
         Region before = right.descriptor();
         RangeChangeCoordinator changes = stores.node(1).rangeChanges();
-        assertThatThrownBy(() -> changes.split(right, SPLIT_KEY, false))
+        assertThatThrownBy(() -> resultOf(changes.split(right, SPLIT_KEY, false)))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("already the start");
         assertThatThrownBy(() -> changes.merge(right, LEFT))
