@@ -180,8 +180,7 @@ final class EmbeddedBackend implements Backend {
                         throw new IllegalArgumentException(
                                 "region " + Long.toUnsignedString(target.id()) + " does not exist");
                     }
-                    return node.controlLoop()
-                            .offload(() -> node.rangeChanges().merge(region, sourceId));
+                    return node.rangeChanges().merge(region, sourceId);
                 },
                 deadline);
     }

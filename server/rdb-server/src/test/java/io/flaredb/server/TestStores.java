@@ -7,7 +7,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.server.region.ChangeContext;
+import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;

@@ -7,7 +7,7 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
-import io.flaredb.server.region.RangeChangeCoordinator;
+import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;

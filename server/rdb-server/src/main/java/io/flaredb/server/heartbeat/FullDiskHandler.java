@@ -2,7 +2,7 @@ package io.flaredb.server.heartbeat;
 
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.rpc.TaskScheduler;
-import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;

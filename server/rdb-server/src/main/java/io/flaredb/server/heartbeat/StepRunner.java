@@ -4,8 +4,8 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.rpc.LogBurstLimiter;
-import io.flaredb.server.region.ConfChangeCoordinator;
-import io.flaredb.server.region.RangeChangeCoordinator;
+import io.flaredb.server.change.ConfChangeCoordinator;
+import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import java.util.Map;
@@ -71,10 +71,7 @@ final class StepRunner {
             return confChanges.replace(region, response.getReplace());
         }
         return response.getMergeRegionId() != 0
-                ? rangeChanges
-                        .flusher()
-                        .loop()
-                        .offload(() -> rangeChanges.merge(region, response.getMergeRegionId()))
+                ? rangeChanges.merge(region, response.getMergeRegionId())
                 : confChanges.transferLeader(region, response.getTransferLeaderTo().getStoreId());
     }
 

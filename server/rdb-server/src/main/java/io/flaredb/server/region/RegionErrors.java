@@ -56,7 +56,7 @@ public final class RegionErrors {
     }
 
     /** Maps a Raft failure to the exception that the caller receives. */
-    static RuntimeException of(RegionPeer region, Throwable failure) {
+    public static RuntimeException of(RegionPeer region, Throwable failure) {
         Throwable cause =
                 failure instanceof CompletionException && failure.getCause() != null
                         ? failure.getCause()

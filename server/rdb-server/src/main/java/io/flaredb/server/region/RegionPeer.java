@@ -27,7 +27,6 @@ import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -55,7 +54,6 @@ public final class RegionPeer {
     private final ReadIndexBatcher leaseReadBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private final AtomicReference<@Nullable LeaderTenure> tenure = new AtomicReference<>();
-    private final AtomicBoolean changing = new AtomicBoolean();
     private volatile boolean removed; // the data is deleted or about to be
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
 
@@ -327,19 +325,6 @@ public final class RegionPeer {
         pins.close();
     }
 
-    /** Begins a configuration change or transfer. Returns false if one is already in progress. */
-    boolean tryBeginChange() {
-        return changing.compareAndSet(false, true);
-    }
-
-    boolean isChanging() {
-        return changing.get();
-    }
-
-    void endChange() {
-        changing.set(false);
-    }
-
     /**
      * Rejects reads from a new replica that has not yet applied the entry that made it a member.
      * Its data would be missing or arbitrarily old.
@@ -371,7 +356,7 @@ public final class RegionPeer {
     }
 
     /** Returns whether the log still has its first entry. */
-    boolean hasCompleteLog() {
+    public boolean hasCompleteLog() {
         return engine.replicas().log(id).firstIndex() == 1;
     }
 

@@ -7,13 +7,9 @@ import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionBounds;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -28,7 +24,6 @@ public final class ReplicaMetadata implements RegionStateMachine.DescriptorHolde
     private final RegionPeer region;
     private final RegionBounds initialBounds;
     private final Consumer<RegionPeer> onChange;
-    private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final AtomicLong snapshotInstallCount = new AtomicLong();
     private final AtomicLong assumedConfVersion = new AtomicLong(-1);
     private volatile ReplicaView view;
@@ -142,29 +137,5 @@ public final class ReplicaMetadata implements RegionStateMachine.DescriptorHolde
 
     private void publish(Region descriptor, RegionBounds bounds) {
         view = new ReplicaView(RegionDescriptors.withBounds(descriptor, bounds), bounds);
-        notifyWaiters();
     }
-
-    /**
-     * Returns the first descriptor, current or future, that matches. Cancel the future to stop
-     * waiting.
-     */
-    CompletableFuture<Region> awaitDescriptor(Predicate<Region> condition) {
-        Waiter waiter = new Waiter(condition, new CompletableFuture<>());
-        waiters.add(waiter);
-        waiter.done().whenComplete((current, failure) -> waiters.remove(waiter));
-        notifyWaiters();
-        return waiter.done();
-    }
-
-    private void notifyWaiters() {
-        Region current = current();
-        for (Waiter waiter : new ArrayList<>(waiters)) {
-            if (waiter.condition().test(current)) {
-                waiter.done().complete(current);
-            }
-        }
-    }
-
-    private record Waiter(Predicate<Region> condition, CompletableFuture<Region> done) {}
 }

@@ -33,11 +33,11 @@ import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
+import io.flaredb.server.change.ConfChangeCoordinator;
+import io.flaredb.server.change.MembershipVerifier;
+import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.extension.ExtensionWarnings;
-import io.flaredb.server.region.ConfChangeCoordinator;
-import io.flaredb.server.region.MembershipVerifier;
-import io.flaredb.server.region.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -154,16 +154,17 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void mergeRegion(MergeRegionRequest request, StreamObserver<MergeRegionResponse> out) {
-        runBlocking(
+        run(
                 request,
                 request.getContext().getClusterId(),
                 out,
                 error -> MergeRegionResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer target = router.leader(request.getContext());
-                    return MergeRegionResponse.newBuilder()
-                            .setRegion(rangeChanges.merge(target, request.getSourceRegionId()))
-                            .build();
+                    return rangeChanges
+                            .merge(target, request.getSourceRegionId())
+                            .thenApply(merged ->
+                                    MergeRegionResponse.newBuilder().setRegion(merged).build());
                 });
     }
 

@@ -1,0 +1,78 @@
+package io.flaredb.server.change;
+
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.region.RegionPeer;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The steps that the addition and the removal of a peer share. The result is the new descriptor.
+ */
+abstract class ConfChange extends RegionChange<Region> {
+    private static final Logger log = LoggerFactory.getLogger(ConfChange.class);
+    private static final Duration NO_OP_INTERVAL = Duration.ofSeconds(5);
+
+    /** Its cutoff matches no session. */
+    static final RaftCommand NO_OP = new RaftCommand.ExpireSessions(0);
+
+    final Region before;
+    final Peer peer;
+
+    ConfChange(ChangeContext context, RegionPeer region, Region before, Peer peer) {
+        super(context, region);
+        this.before = before;
+        this.peer = peer;
+    }
+
+    /**
+     * Follows a configuration change without a timeout. The group accepts no other change in the
+     * meantime, and a new replica that is receiving a snapshot must not be recreated. The wait ends
+     * because the group abandons an unresponsive replica and a leader without a majority steps
+     * down.
+     */
+    final CompletableFuture<Void> committed(CompletableFuture<Void> change) {
+        // SOFAJRaft checks whether a new replica has caught up only after an append, and can miss
+        // the moment. An idle region needs another entry to trigger the check again.
+        Future<?> noOps = loop.repeat(NO_OP_INTERVAL, () -> region.propose(NO_OP));
+        return inRaft(change).whenComplete((_, _) -> noOps.cancel(false));
+    }
+
+    final CompletableFuture<Region> updatedDescriptor(boolean listsPeer) {
+        DescriptorSync.propose(region);
+        return loop.until(
+                        LOG_TIMEOUT,
+                        () -> region.descriptor().getPeersList().contains(peer) == listsPeer)
+                .thenApply(updated -> {
+                    if (!updated) {
+                        throw new ChangeFailedException(
+                                "region %s: the change did not finish within %s"
+                                        .formatted(region.id(), LOG_TIMEOUT),
+                                null);
+                    }
+                    return region.descriptor();
+                });
+    }
+
+    /** Never fails, because the peer's store also detects the removal by itself. */
+    final CompletableFuture<?> destroyReplica(Region without) {
+        return context.otherStores
+                .destroyReplica(without, peer)
+                .handle((_, failure) -> {
+                    if (failure != null) {
+                        log.info(
+                                "could not destroy replica {} of region {}: {}",
+                                Long.toUnsignedString(peer.getId()),
+                                region.id(),
+                                Futures.unwrap(failure).getMessage());
+                    }
+                    return true;
+                });
+    }
+}

@@ -1,0 +1,94 @@
+package io.flaredb.server.change;
+
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.region.RegionDescriptors;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+
+/**
+ * Removes a voter and destroys its replica. A leader instead transfers its leadership, and fails
+ * with NotLeader.
+ */
+final class PeerRemoval extends ConfChange {
+    private enum State {
+        CHECKING_QUORUM,
+        TRANSFERRING_LEADERSHIP,
+        REMOVING_VOTER,
+        UPDATING_DESCRIPTOR,
+        DESTROYING_REPLICA
+    }
+
+    private final int minAlive;
+
+    /** A responsive peer is removed only if {@code minAlive} others respond. */
+    PeerRemoval(
+            ChangeContext context, RegionPeer region, Region before, Peer removed, int minAlive) {
+        super(context, region, before, removed);
+        this.minAlive = minAlive;
+    }
+
+    @Override
+    protected void begin() {
+        enter(State.CHECKING_QUORUM, aliveVoters(), this::remove);
+    }
+
+    private void remove(List<Peer> alive) {
+        if (alive.contains(peer) && alive.size() <= minAlive) {
+            throw new ChangeRejectedException(
+                    "not removing the replica of region %s on store %s because it is responding and too few other replicas are"
+                            .formatted(region.id(), Long.toUnsignedString(peer.getStoreId())),
+                    null);
+        }
+        checkQuorumAfterRemoval(alive);
+        if (peer.equals(region.self())) {
+            enter(
+                    State.TRANSFERRING_LEADERSHIP,
+                    new LeaderTransfer(context, region, null).start(),
+                    next -> fail(RegionErrors.notLeader(region, next.leader())));
+            return;
+        }
+        checkNotMerging(region);
+        // An unresponsive store would delay the result. It cleans up on its own later.
+        Consumer<Region> last = alive.contains(peer) ? this::destroy : this::finish;
+        enter(
+                State.REMOVING_VOTER,
+                committed(region.group().removePeer(RegionDescriptors.raftPeer(peer))),
+                _ -> enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(false), last));
+    }
+
+    private void destroy(Region after) {
+        enter(State.DESTROYING_REPLICA, destroyReplica(after), _ -> finish(after));
+    }
+
+    /**
+     * Rejects a removal that would leave no live quorum. The group would append the change anyway
+     * and never elect a leader again. Adding a peer needs no such check, because a peer that has
+     * just caught up is alive.
+     */
+    private void checkQuorumAfterRemoval(List<Peer> alive) {
+        List<Peer> unresponsive =
+                before.getPeersList().stream()
+                        .filter(other -> !other.equals(peer) && !alive.contains(other))
+                        .toList();
+        int remaining = before.getPeersCount() - 1;
+        if (remaining - unresponsive.size() <= remaining / 2) {
+            throw new ChangeRejectedException(
+                    ("removing the replica of region %s on store %s would lose"
+                                    + " quorum because these stores are not responding: %s."
+                                    + " Remove their replicas first, or wait until they recover")
+                            .formatted(
+                                    region.id(),
+                                    Long.toUnsignedString(peer.getStoreId()),
+                                    unresponsive.stream()
+                                            .map(Peer::getStoreId)
+                                            .map(Long::toUnsignedString)
+                                            .collect(Collectors.joining(", "))),
+                    null);
+        }
+    }
+}

@@ -1,0 +1,148 @@
+package io.flaredb.server.change;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.MergeSource;
+import io.flaredb.kv.command.RaftCommand.Merge;
+import io.flaredb.kv.command.RaftCommand.Merge.Step;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.MergePhase;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Splits and merges the regions that this store leads. A region runs one split, merge or
+ * configuration change at a time. Thread-safe. The documented exceptions fail the futures.
+ */
+public final class RangeChangeCoordinator {
+
+    private static final long MERGE_SWEEP_MILLIS = 250;
+    private static final long RECONCILE_MILLIS = 1_000;
+
+    private final ChangeContext context;
+    private final ChildAllocator allocator;
+    private final ReplicaFlusher flusher;
+    private final ReplicaReconciler reconciler;
+
+    /** Approves a split and allocates the IDs of its child. May block. */
+    @FunctionalInterface
+    public interface ChildAllocator {
+        /**
+         * Returns a descriptor with a new region ID, and a new peer on each of the parent's stores.
+         *
+         * @throws IllegalArgumentException if the region must not be split at this key
+         * @throws ChangeRejectedException if the split is not possible now
+         */
+        Region allocate(Region parent, Bytes key);
+    }
+
+    public RangeChangeCoordinator(
+            ChangeContext context,
+            ChildAllocator allocator,
+            ReplicaFlusher flusher,
+            ReplicaReconciler reconciler) {
+        this.context = context;
+        this.allocator = allocator;
+        this.flusher = flusher;
+        this.reconciler = reconciler;
+    }
+
+    /**
+     * Starts to complete interrupted splits and merges. Call it after the stored replicas have
+     * started.
+     */
+    public void start() {
+        context.loop.repeat(Duration.ofMillis(MERGE_SWEEP_MILLIS), this::continueMerges);
+        context.loop.repeat(Duration.ofMillis(RECONCILE_MILLIS), reconciler::sweep);
+    }
+
+    public ReplicaFlusher flusher() {
+        return flusher;
+    }
+
+    /**
+     * Splits a region, and waits briefly for the child's leader.
+     *
+     * @param key the start key of the child
+     * @param autoMerge whether PD may undo the split
+     * @throws RegionException if the caller should retry
+     * @throws IllegalArgumentException if the region cannot be split at this key
+     * @throws ChangeRejectedException if PD or a majority does not respond
+     * @throws ChangeFailedException if the outcome is unknown
+     */
+    public CompletableFuture<SplitRegionResponse> split(
+            RegionPeer parent, Bytes key, boolean autoMerge) {
+        return context.runExclusively(
+                parent,
+                () -> new RegionSplit(context, flusher, allocator, parent, key, autoMerge).start());
+    }
+
+    /**
+     * Merges a region's right neighbor into it.
+     *
+     * @return the descriptor of the merged region
+     * @throws RegionException if the caller should retry
+     * @throws IllegalArgumentException if the regions are not neighbors
+     * @throws ChangeRejectedException if they are on different stores, a replica does not respond,
+     *     or the source has too many keys with a TTL
+     * @throws ChangeFailedException if the outcome is unknown
+     */
+    public CompletableFuture<Region> merge(RegionPeer target, long sourceRegionId) {
+        RegionId source = new RegionId(sourceRegionId);
+        var merged =
+                context.runExclusively(
+                        target, () -> new RegionMerge(context, flusher, target, source).start());
+        merged.whenCompleteAsync((_, _) -> continueMerges(), context.loop); // aborts a failed one
+        return merged;
+    }
+
+    /** Starts the steps that are due in the regions that this store leads. Loop only. */
+    public void continueMerges() {
+        for (RegionPeer target : flusher.regions().all()) {
+            ApplyState state = flusher.engine().applyState(target.id());
+            MergeSource attempt = MergeSource.of(state);
+            RegionPeer source = flusher.regions().find(attempt.id());
+            boolean isPending = source != null && !hasLeftEpoch(source.descriptor(), attempt);
+            if (state.mergePhase() == MergePhase.PREPARED) {
+                startStep(
+                        target,
+                        new Merge(
+                                Step.ABORT, attempt)); // excluded while its coordinator is running
+                if (source != null && isPending && source.mergePhase() == MergePhase.NONE) {
+                    startStep(source, new Merge(Step.FREEZE, attempt));
+                }
+            } else if (state.mergePhase() == MergePhase.ABORTED) {
+                if (source != null && isPending) {
+                    startStep(source, new Merge(Step.RELEASE, attempt));
+                } else {
+                    startStep(target, new Merge(Step.FINISH, attempt));
+                }
+            }
+        }
+    }
+
+    /**
+     * A frozen region keeps its epoch and its replicas, and no region freezes under an old epoch.
+     */
+    private static boolean hasLeftEpoch(Region source, MergeSource attempt) {
+        return source.getEpoch().getVersion() > attempt.version()
+                || source.getEpoch().getConfVersion() > attempt.confVersion();
+    }
+
+    /** The timer repeats a step that fails. */
+    private void startStep(RegionPeer region, Merge step) {
+        if (region.isLeader() && !context.isChanging(region)) {
+            context.runExclusively(
+                            region,
+                            () -> new MergeStep(context, flusher.engine(), region, step).start())
+                    .thenAccept(applied -> {
+                        if (applied) {
+                            continueMerges();
+                        }
+                    });
+        }
+    }
+}

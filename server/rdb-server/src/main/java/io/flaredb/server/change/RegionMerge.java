@@ -1,0 +1,206 @@
+package io.flaredb.server.change;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.kv.command.MergeSource;
+import io.flaredb.kv.command.RaftCommand.Merge;
+import io.flaredb.kv.command.RaftCommand.Merge.Step;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.FailPoint;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryEntry;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.MergePhase;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+
+/**
+ * Runs the two-phase commit of a merge on the target's leader. Both regions are on the same stores,
+ * so each leader learns the other's steps from its local replica. {@link MergeStep} freezes the
+ * source, and aborts the merge if this procedure fails.
+ */
+final class RegionMerge extends RangeProcedure<Region> {
+    /** The limit on each of the two waits during which the source may be frozen. */
+    private static final Duration FROZEN_TIMEOUT = Duration.ofSeconds(2);
+
+    // One apply batch rewrites the source's keys that have a TTL.
+    private static final int MAX_TTL_KEYS = 100_000;
+
+    private static final long MAX_TTL_BYTES = 16L << 20;
+
+    private enum State {
+        READING_SOURCE,
+        CHECKING_CONTENT,
+        FLUSHING,
+        PREPARING,
+        FREEZING_SOURCE,
+        RECHECKING_CONTENT,
+        FLUSHING_FROZEN,
+        COMMITTING
+    }
+
+    private final StorageEngine engine;
+    private final ReplicaFlusher flusher;
+    private final RegionId sourceId;
+    private Region right = Region.getDefaultInstance();
+
+    RegionMerge(
+            ChangeContext context, ReplicaFlusher flusher, RegionPeer target, RegionId sourceId) {
+        super(context, target);
+        this.engine = flusher.engine();
+        this.flusher = flusher;
+        this.sourceId = sourceId;
+    }
+
+    @Override
+    void onSynced() {
+        checkCanChange();
+        checkKeepsNamespaceApart(region.range().startInclusive());
+        checkKeepsNamespaceApart(region.range().endExclusive());
+        RegionPeer source = flusher.regions().find(sourceId);
+        if (source == null) {
+            throw notOnSameStores();
+        }
+        // A replica that is replaying its log could show the frozen state of an earlier attempt.
+        var read =
+                Futures.started(() -> source.group().readIndex(RaftGroup.Consistency.READ_INDEX))
+                        .exceptionally(_ -> {
+                            throw RegionErrors.serverIsBusy();
+                        });
+        awaitReplicas(State.READING_SOURCE, read, FROZEN_TIMEOUT, () -> check(source));
+    }
+
+    private void check(RegionPeer source) {
+        right = source.descriptor();
+        checkNeighbors(source);
+        enter(State.CHECKING_CONTENT, loop.offload(() -> checkContent(source)), _ -> flush(source));
+    }
+
+    /** Finds a failed replica, and does most of the flushing, while the source still serves. */
+    private void flush(RegionPeer source) {
+        var flushed =
+                CompletableFuture.allOf(
+                        flusher.flushAllUnlessIdle(descriptor), flusher.flushAllUnlessIdle(right));
+        awaitReplicas(State.FLUSHING, flushed, FLUSH_TIMEOUT, () -> prepare(source));
+    }
+
+    private void prepare(RegionPeer source) {
+        proposeWhenIdle(
+                State.PREPARING,
+                new Merge(Step.PREPARE, attemptOf(right)),
+                () -> awaitFreeze(source));
+    }
+
+    private void awaitFreeze(RegionPeer source) {
+        FailPoint.MERGE_PREPARED.reached();
+        enter(
+                State.FREEZING_SOURCE,
+                loop.until(FROZEN_TIMEOUT, () -> source.mergePhase() == MergePhase.FROZEN),
+                frozen -> flushFrozen(source, frozen));
+    }
+
+    private void flushFrozen(RegionPeer source, boolean frozen) {
+        if (!frozen || source.stateMachine().bounds().version() != right.getEpoch().getVersion()) {
+            throw RegionErrors.serverIsBusy(
+                    Duration.ZERO,
+                    "region " + sourceId + " is busy with transactions or another change");
+        }
+        var flushed =
+                CompletableFuture.allOf(flusher.flushAll(descriptor), flusher.flushAll(right));
+        enter(
+                State.RECHECKING_CONTENT,
+                loop.offload(() -> checkContent(source)),
+                _ -> awaitReplicas(State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
+    }
+
+    private void commit() {
+        FailPoint.MERGE_FROZEN.reached();
+        proposeWhenIdle(
+                State.COMMITTING,
+                new Merge(Step.COMMIT, attemptOf(right)),
+                () -> {
+                    CHANGE_LOG.log("region {}: merged with region {}", region.id(), sourceId);
+                    finish(region.descriptor());
+                });
+    }
+
+    private static void checkKeepsNamespaceApart(Bytes boundary) {
+        Namespace namespace = Namespace.containing(boundary);
+        if (namespace != null) {
+            throw new IllegalArgumentException(
+                    "the %s has its own region, which cannot be merged".formatted(namespace));
+        }
+    }
+
+    static MergeSource attemptOf(Region source) {
+        return new MergeSource(
+                new RegionId(source.getId()),
+                source.getEpoch().getVersion(),
+                source.getEpoch().getConfVersion());
+    }
+
+    private void checkNeighbors(RegionPeer source) {
+        if (descriptor.getEndKey().isEmpty()
+                || !descriptor.getEndKey().equals(right.getStartKey())) {
+            throw new IllegalArgumentException(
+                    "region %s is not the right neighbor of region %s; only neighbors can be merged"
+                            .formatted(source.id(), region.id()));
+        }
+        if (!storesOf(descriptor).equals(storesOf(right))) {
+            throw notOnSameStores();
+        }
+        source.checkNotRestoring();
+        if (source.mergePhase() != MergePhase.NONE || source.metadata().isMembershipAssumed()) {
+            throw RegionErrors.serverIsBusy();
+        }
+    }
+
+    private static Set<Long> storesOf(Region region) {
+        return region.getPeersList().stream().map(Peer::getStoreId).collect(Collectors.toSet());
+    }
+
+    private ChangeRejectedException notOnSameStores() {
+        return new ChangeRejectedException(
+                "regions %s and %s are not on the same stores".formatted(region.id(), sourceId),
+                null);
+    }
+
+    private void checkContent(RegionPeer source) {
+        int keys = 0;
+        long bytes = 0;
+        for (Iterator<ExpiryEntry> all = engine.replicas().deadlines(source.range()).iterator();
+                all.hasNext(); ) {
+            Bytes key = all.next().key();
+            CasValue record = engine.getVersioned(key);
+            bytes += key.size() + (record == null ? 0 : record.value().size());
+            if (++keys > MAX_TTL_KEYS || bytes > MAX_TTL_BYTES) {
+                throw new ChangeRejectedException(
+                        "region %s has too many keys with a TTL to be merged; the maximum is %d keys and %d MiB"
+                                .formatted(source.id(), MAX_TTL_KEYS, MAX_TTL_BYTES >> 20),
+                        null);
+            }
+        }
+        // A lease below the merged region's version base could not be renewed.
+        int order =
+                Long.compareUnsigned(
+                        engine.applyState(region.id()).versionBase(),
+                        engine.applyState(source.id()).versionBase());
+        RegionPeer older = order < 0 ? region : source;
+        if (order != 0 && older.stateMachine().leaseCounts().total() > 0) {
+            throw new ChangeRejectedException(
+                    "region %s has leases that would end, because its neighbor has had an unsafe recovery"
+                            .formatted(older.id()),
+                    null);
+        }
+    }
+}

@@ -1,0 +1,158 @@
+package io.flaredb.server.change;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.meta.MergePhase;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Repairs the effects of a split or merge that a store has skipped through a snapshot: it creates
+ * the missing replicas of a child on other stores, and removes merged regions from this one.
+ * Control loop only.
+ */
+public final class ReplicaReconciler {
+    private static final Logger log = LoggerFactory.getLogger(ReplicaReconciler.class);
+    private static final long OWN_STORE = 0;
+    private static final int MAX_FROZEN_SWEEPS = 8;
+
+    private final ControlLoop loop;
+    private final PeerRegistry regions;
+    private final MembershipVerifier verifier;
+    private final StoreAdminClient storeAdmin;
+    private final Function<Bytes, Optional<Region>> routes;
+    private final Set<Long> busyStores = new HashSet<>();
+
+    /** The unresponsive peers that are known to exist. */
+    private final Set<Peer> existing = new HashSet<>();
+
+    private final Map<RegionPeer, Integer> frozenSweeps = new HashMap<>();
+    private Set<RegionPeer> stalled = Set.of(); // as of the last sweep
+
+    /**
+     * Creates a reconciler.
+     *
+     * @param routes returns PD's descriptor of the region with a key; may block
+     */
+    public ReplicaReconciler(
+            ControlLoop loop,
+            PeerRegistry regions,
+            MembershipVerifier verifier,
+            StoreAdminClient storeAdmin,
+            Function<Bytes, Optional<Region>> routes) {
+        this.loop = loop;
+        this.regions = regions;
+        this.verifier = verifier;
+        this.storeAdmin = storeAdmin;
+        this.routes = routes;
+    }
+
+    /** Starts the work that is due, without waiting for it. */
+    void sweep() {
+        transferFrozenLeaders();
+        Set<RegionPeer> before = stalled;
+        stalled =
+                regions.all().stream()
+                        .filter(each ->
+                                each.state().leader() == null || each.mergePhase().isFrozen())
+                        .collect(Collectors.toSet());
+        Set<RegionPeer> suspects =
+                stalled.stream().filter(before::contains).collect(Collectors.toSet());
+        if (!suspects.isEmpty()) {
+            startFor(OWN_STORE, suspects, this::removeIfMerged);
+        }
+
+        Map<Peer, Region> silent = new LinkedHashMap<>();
+        for (RegionPeer replica : regions.all()) {
+            if (replica.epochVersion() > 1
+                    && replica.isRunning()
+                    && !replica.mergePhase().isFrozen()) {
+                Region descriptor = replica.descriptor();
+                List<Long> unresponsive =
+                        replica.isLeader() ? replica.unresponsivePeerIds() : List.of();
+                descriptor.getPeersList().stream()
+                        .filter(peer ->
+                                !peer.equals(replica.self())
+                                        && (suspects.contains(replica)
+                                                || unresponsive.contains(peer.getId())))
+                        .forEach(peer -> silent.put(peer, descriptor));
+            }
+        }
+        existing.retainAll(silent.keySet());
+        silent.entrySet().stream()
+                .filter(each -> !existing.contains(each.getKey()))
+                .collect(Collectors.groupingBy(each -> each.getKey().getStoreId()))
+                .forEach((store, peers) -> startFor(store, peers, this::createIfMissing));
+    }
+
+    /** A frozen leader does not learn of an abort if its store's replica of the target is stuck. */
+    private void transferFrozenLeaders() {
+        List<RegionPeer> frozen =
+                regions.all().stream()
+                        .filter(each -> each.isLeader() && each.mergePhase() == MergePhase.FROZEN)
+                        .toList();
+        frozenSweeps.keySet().retainAll(frozen);
+        for (RegionPeer leader : frozen) {
+            if (frozenSweeps.merge(leader, 1, Integer::sum) % MAX_FROZEN_SWEEPS == 0) {
+                var _ = leader.group().transferLeadership();
+            }
+        }
+    }
+
+    private CompletableFuture<?> removeIfMerged(RegionPeer replica) {
+        return loop.offload(() -> routes.apply(replica.range().startInclusive()))
+                .thenComposeAsync(
+                        hint -> verifier.removeIfMerged(replica, hint.orElse(replica.descriptor())),
+                        loop);
+    }
+
+    /** Fails if the store is unreachable, which skips its other peers. */
+    private CompletableFuture<?> createIfMissing(Map.Entry<Peer, Region> silent) {
+        return storeAdmin
+                .createReplica(silent.getValue(), silent.getKey())
+                .handleAsync(
+                        (_, failure) -> {
+                            if (failure != null && !storeAdmin.hasResponded(failure)) {
+                                throw new CompletionException(failure);
+                            }
+                            return failure == null && existing.add(silent.getKey());
+                        },
+                        loop);
+    }
+
+    /** Handles the items in sequence, unless earlier work for the store is still in flight. */
+    private <T> void startFor(
+            long store, Collection<T> items, Function<T, CompletableFuture<?>> work) {
+        if (!busyStores.add(store)) {
+            return;
+        }
+        CompletableFuture<?> done = CompletableFuture.completedFuture(null);
+        for (T item : items) {
+            done = done.thenComposeAsync(_ -> work.apply(item), loop);
+        }
+        done.whenCompleteAsync(
+                (_, failure) -> {
+                    busyStores.remove(store);
+                    if (failure != null) {
+                        log.debug("reconciling replicas failed and will be retried", failure);
+                    }
+                },
+                loop);
+    }
+}
