@@ -93,6 +93,11 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testfaults</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-client-shaded</artifactId>
       <version>${project.version}</version>
       <type>pom</type> <!-- only orders the build -->

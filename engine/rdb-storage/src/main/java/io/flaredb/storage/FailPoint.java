@@ -2,15 +2,13 @@ package io.flaredb.storage;
 
 import java.util.Arrays;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The points at which a test can halt the process to simulate a crash between two steps. Fail
  * points are disabled unless the system property {@value #PROPERTY} is set. For example, {@code
  * -Dflaredb.crash=LOG_APPENDED:3} halts the JVM the third time it reaches that point.
- *
- * <p>When they are disabled, {@link #reached()} is a null check on a constant, which the JIT
- * compiler removes.
  */
 public enum FailPoint {
     /** Before entries are appended to a region's Raft log. */
@@ -106,6 +104,9 @@ public enum FailPoint {
 
     private static final @Nullable Armed ARMED = Armed.parse(System.getProperty(PROPERTY));
 
+    /** Lets the simulation crash a store at a fail point that its thread reaches. */
+    public static final ScopedValue<Consumer<FailPoint>> OBSERVER = ScopedValue.newInstance();
+
     private record Armed(FailPoint point, AtomicLong remainingHits) {
         static @Nullable Armed parse(@Nullable String text) {
             if (text == null) {
@@ -130,6 +131,9 @@ public enum FailPoint {
      * Halts the JVM if this fail point is triggered. No shutdown hook runs and nothing is flushed.
      */
     public void reached() {
+        if (OBSERVER.isBound()) {
+            OBSERVER.get().accept(this);
+        }
         if (ARMED != null && ARMED.point == this && ARMED.remainingHits.decrementAndGet() == 0) {
             Runtime.getRuntime().halt(EXIT_CODE);
         }

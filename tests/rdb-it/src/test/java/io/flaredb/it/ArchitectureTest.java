@@ -63,6 +63,7 @@ class ArchitectureTest {
                         .withImportOption(location -> !location.contains("io/flaredb/shaded/"))
                         .withImportOption(location -> !location.contains("io/flaredb/testcerts/"))
                         .withImportOption(location -> !location.contains("io/flaredb/testlog/"))
+                        .withImportOption(location -> !location.contains("io/flaredb/testfaults/"))
                         .importPackages("io.flaredb");
     }
 

@@ -29,7 +29,7 @@ public abstract class Procedure<R> {
 
     /** A procedure's entry into a state. Only {@link End#FAILED} has a failure. */
     public record Transition(
-            RegionId region, Class<?> procedure, Enum<?> state, @Nullable Throwable failure) {}
+            RegionId region, Procedure<?> procedure, Enum<?> state, @Nullable Throwable failure) {}
 
     protected Procedure(ControlLoop loop, RegionId regionId) {
         this.loop = loop;
@@ -59,7 +59,7 @@ public abstract class Procedure<R> {
             CompletableFuture<T> event,
             Consumer<T> onSuccess,
             Consumer<Throwable> onFailure) {
-        loop.report(new Transition(regionId, getClass(), state, null));
+        loop.report(new Transition(regionId, this, state, null));
         event.whenCompleteAsync(
                 (value, failure) ->
                         handle(
@@ -79,13 +79,18 @@ public abstract class Procedure<R> {
 
     protected final void finish(R value) {
         cleanUp();
-        loop.report(new Transition(regionId, getClass(), End.FINISHED, null));
+        loop.report(new Transition(regionId, this, End.FINISHED, null));
         result.complete(value);
     }
 
     protected final void fail(Throwable failure) {
         cleanUp();
-        loop.report(new Transition(regionId, getClass(), End.FAILED, failure));
+        loop.report(new Transition(regionId, this, End.FAILED, failure));
         result.completeExceptionally(failure);
+    }
+
+    @Override
+    public String toString() {
+        return getClass().getSimpleName();
     }
 }

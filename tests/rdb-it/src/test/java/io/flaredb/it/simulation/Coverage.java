@@ -1,0 +1,73 @@
+package io.flaredb.it.simulation;
+
+import io.flaredb.it.simulation.world.World;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+
+/** Sums how often the runs have reached each state. */
+final class Coverage {
+    /** A set of runs that misses one of these has not tested enough to pass. */
+    private static final List<String> REQUIRED =
+            List.of(
+                    "region split",
+                    "region merged",
+                    "MergeStep ABORT",
+                    "MergeStep RELEASE",
+                    "PeerAddition FINISHED",
+                    "PeerRemoval FINISHED",
+                    "LeaderTransfer FINISHED",
+                    "RemovalCheck FINISHED",
+                    "PartRecovery COMMITTING",
+                    "PartRecovery ABORTING",
+                    "transaction COMMITTED",
+                    "transaction rerouted",
+                    "entry deduplicated",
+                    "entry has an old epoch",
+                    "key expired",
+                    "snapshot installed",
+                    "snapshot recovers a replica",
+                    "scheduler merge MERGE",
+                    "fault CRASH",
+                    "fault CRASH_AT_FAIL_POINT",
+                    "fault PD_FAILOVER",
+                    "message lost",
+                    "message duplicated");
+
+    private final Map<String, Long> counts = new TreeMap<>();
+
+    Coverage() {
+        REQUIRED.forEach(state -> counts.put(state, 0L));
+    }
+
+    void add(World run) {
+        run.counts().forEach((state, count) -> counts.merge(state, count, Long::sum));
+    }
+
+    List<String> missing() {
+        return REQUIRED.stream().filter(state -> counts.getOrDefault(state, 0L) == 0).toList();
+    }
+
+    /** Lost, delayed and duplicated messages do not count as faults. */
+    String summary() {
+        long faults =
+                counts.entrySet().stream()
+                        .filter(each -> each.getKey().startsWith("fault "))
+                        .mapToLong(Map.Entry::getValue)
+                        .sum();
+        return "faults=%d splits=%d merges=%d commits=%d"
+                .formatted(
+                        faults,
+                        counts.get("region split"),
+                        counts.get("region merged"),
+                        counts.get("transaction COMMITTED"));
+    }
+
+    @Override
+    public String toString() {
+        return counts.entrySet().stream()
+                .map(each -> "%10d  %s".formatted(each.getValue(), each.getKey()))
+                .collect(Collectors.joining("\n"));
+    }
+}

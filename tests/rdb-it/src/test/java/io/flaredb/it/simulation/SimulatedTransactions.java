@@ -1,0 +1,160 @@
+package io.flaredb.it.simulation;
+
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.ScanDigest;
+import io.flaredb.it.history.append.ListAppendChecker;
+import io.flaredb.it.history.append.ListOperation;
+import io.flaredb.it.history.append.ListTransaction;
+import io.flaredb.it.history.append.ListTransaction.Status;
+import io.flaredb.it.simulation.cluster.SimulatedClient;
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.proto.kv.CasBatchRequest;
+import io.flaredb.proto.kv.CasCheck;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.CommitRequest;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.OptionalLong;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Appends to lists in transactions and batches across regions, and checks strict serializability.
+ */
+final class SimulatedTransactions extends SimulatedWorkload {
+    /** New keys keep the lists short. */
+    private static final long KEY_LIFETIME_NANOS = 20 * SECOND;
+
+    private final List<ListTransaction> history = new ArrayList<>();
+    private int lastElement;
+
+    SimulatedTransactions(SimulatedCluster cluster) {
+        super(cluster, "lists");
+    }
+
+    @Override
+    CompletableFuture<?> runOperation(SimulatedClient client) {
+        long startNanos = world.nowNanos();
+        NavigableMap<String, CompletableFuture<CasGetResponse>> reads = new TreeMap<>();
+        for (int i = world.random().nextInt(4); i >= 0; i--) {
+            reads.computeIfAbsent(
+                    chooseKey("list" + startNanos / KEY_LIFETIME_NANOS), key -> read(client, key));
+        }
+        return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
+                .thenCompose(_ -> {
+                    Attempt attempt = new Attempt();
+                    reads.forEach((key, read) -> attempt.add(key, read.join()));
+                    return attempt.commit(client, reads.firstKey());
+                });
+    }
+
+    private final class Attempt {
+        private final long startNanos = world.nowNanos();
+        private final CommitRequest.Builder request = CommitRequest.newBuilder();
+        private final ScanDigest digest = new ScanDigest();
+        private final List<ListOperation> operations = new ArrayList<>();
+        private final StringBuilder summary = new StringBuilder();
+
+        /** Appends to a key, or validates its read by version or as a scan. */
+        void add(String key, CasGetResponse read) {
+            operations.add(toRead(key, read));
+            summary.append(' ').append(key).append('@').append(read.getVersion());
+            var step =
+                    CasOperation.newBuilder()
+                            .setKey(utf8(key))
+                            .setExpectedVersion(read.getVersion());
+            if (world.chance(0.6)) {
+                operations.add(new ListOperation.Append(key, ++lastElement));
+                summary.append('+').append(lastElement);
+                request.addOperations(
+                        step.setSwap(read.getValue().concat(utf8(lastElement + "\n"))));
+            } else if (world.chance(0.7)) {
+                request.addOperations(step.setCheck(CasCheck.getDefaultInstance()));
+            } else {
+                request.addRangesBuilder().setStartKey(utf8(key)).setEndKey(utf8(key + "!"));
+                if (read.getVersion() != 0) {
+                    digest.add(Bytes.utf8(key), read.getVersion());
+                }
+            }
+        }
+
+        CompletableFuture<?> commit(SimulatedClient client, String anchor) {
+            if (request.getRangesCount() == 0 && world.chance(0.3)) {
+                var batch =
+                        CasBatchRequest.newBuilder()
+                                .addAllOperations(request.getOperationsList())
+                                .build();
+                return send(client, KvMethod.CAS_BATCH, batch, anchor)
+                        .whenComplete((response, _) ->
+                                end(
+                                        response == null
+                                                ? Status.UNKNOWN
+                                                : statusOf(response.hasSwapped()),
+                                        0));
+            }
+            return send(
+                            client,
+                            KvMethod.COMMIT,
+                            request.setScanDigest(digest.value()).build(),
+                            anchor)
+                    .whenComplete((response, _) -> {
+                        if (response == null) {
+                            end(Status.UNKNOWN, 0);
+                        } else {
+                            end(statusOf(response.hasTimestamp()), response.getTimestamp());
+                        }
+                    });
+        }
+
+        private static Status statusOf(boolean committed) {
+            return committed ? Status.COMMITTED : Status.ABORTED;
+        }
+
+        private void end(Status status, long timestamp) {
+            String name = "T" + history.size();
+            trace(name + summary + ": " + status);
+            world.reached("transaction " + status);
+            history.add(
+                    new ListTransaction(
+                            name,
+                            status,
+                            startNanos,
+                            world.nowNanos(),
+                            timestamp == 0 ? OptionalLong.empty() : OptionalLong.of(timestamp),
+                            operations));
+        }
+    }
+
+    @Override
+    CompletableFuture<CasGetResponse> read(SimulatedClient client, String key) {
+        long startNanos = world.nowNanos();
+        return get(client, key)
+                .thenApply(response -> {
+                    history.add(
+                            new ListTransaction(
+                                    "get" + history.size(),
+                                    Status.COMMITTED,
+                                    startNanos,
+                                    world.nowNanos(),
+                                    OptionalLong.empty(),
+                                    List.of(toRead(key, response))));
+                    return response;
+                });
+    }
+
+    private static ListOperation toRead(String key, CasGetResponse response) {
+        return new ListOperation.Read(
+                key,
+                response.getValue().toStringUtf8().lines().mapToInt(Integer::parseInt).toArray());
+    }
+
+    @Override
+    void check() {
+        ListAppendChecker.check(history).forEach(anomaly -> world.fail(anomaly.toString()));
+    }
+}

@@ -1,0 +1,124 @@
+package io.flaredb.it.simulation;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.it.simulation.cluster.SimulatedClient;
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.world.SimulatedProcess;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Clients that repeat random operations and record their outcomes. A key starts with one of a few
+ * letters, so every workload spans all regions.
+ */
+abstract class SimulatedWorkload {
+    static final List<String> LETTERS = List.of("a", "b", "c", "d", "e", "f", "g", "h");
+
+    final World world;
+    private final SimulatedProcess process;
+    private final SimulatedCluster cluster;
+    private final Set<String> usedKeys = new TreeSet<>();
+    private int active;
+    private boolean stopped;
+
+    SimulatedWorkload(SimulatedCluster cluster, String name) {
+        this.cluster = cluster;
+        this.world = cluster.world;
+        this.process = new SimulatedProcess(world, name);
+    }
+
+    abstract CompletableFuture<?> runOperation(SimulatedClient client);
+
+    /** Reads a key and records the result. */
+    abstract CompletableFuture<?> read(SimulatedClient client, String key);
+
+    /** Checks the history after the final reads. */
+    abstract void check();
+
+    final void start(int clients) {
+        for (int i = 0; i < clients; i++) {
+            repeat(new SimulatedClient(cluster, process));
+        }
+    }
+
+    private void repeat(SimulatedClient client) {
+        if (!stopped) {
+            track(runOperation(client))
+                    .thenRun(() ->
+                            process.after(
+                                    world.between(10 * MILLISECOND, SECOND), () -> repeat(client)));
+        }
+    }
+
+    private CompletableFuture<?> track(CompletableFuture<?> operation) {
+        active++;
+        return operation.handle((_, failure) -> {
+            if (failure != null && !(Futures.unwrap(failure) instanceof UnavailableException)) {
+                world.fail("an operation failed unexpectedly", failure);
+            }
+            return active--;
+        });
+    }
+
+    final void stop() {
+        stopped = true;
+    }
+
+    final boolean isIdle() {
+        return active == 0;
+    }
+
+    final void startFinalReads() {
+        SimulatedClient client = new SimulatedClient(cluster, process);
+        for (String key : usedKeys) {
+            track(
+                    read(client, key)
+                            .exceptionally(_ -> {
+                                throw new AssertionError(key + " cannot be read without faults");
+                            }));
+        }
+    }
+
+    final String chooseKey(String suffix) {
+        String key = world.pick(LETTERS) + "/" + suffix;
+        usedKeys.add(key);
+        return key;
+    }
+
+    final <Q, R> CompletableFuture<R> send(
+            SimulatedClient client, KvMethod<Q, R> method, Q request, String key) {
+        return client.execute(
+                method,
+                request,
+                Bytes.utf8(key),
+                stopped ? 30 * SECOND : world.between(SECOND / 2, 20 * SECOND));
+    }
+
+    final CompletableFuture<CasGetResponse> get(SimulatedClient client, String key) {
+        return send(
+                client,
+                KvMethod.CAS_GET,
+                CasGetRequest.newBuilder().setKey(utf8(key)).build(),
+                key);
+    }
+
+    final void trace(String text) {
+        process.trace(text);
+    }
+
+    static ByteString utf8(String text) {
+        return ByteString.copyFromUtf8(text);
+    }
+}

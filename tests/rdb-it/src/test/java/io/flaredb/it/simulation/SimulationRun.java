@@ -1,0 +1,112 @@
+package io.flaredb.it.simulation;
+
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.storage.FailPoint;
+import io.flaredb.testfaults.DirectoryCopy;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.function.Consumer;
+
+/**
+ * One seed: a minute of load and faults in virtual time, a recovery without faults, and the checks.
+ */
+final class SimulationRun {
+    private static final int FAULT_SECONDS = 60;
+    private static final int RECOVERY_SECONDS = 300;
+
+    private SimulationRun() {}
+
+    /** Returns the trace, the coverage and the violation of a seed. */
+    static World execute(long seed) {
+        return inNewWorld(
+                seed,
+                world -> {
+                    try (var cluster =
+                            new SimulatedCluster(
+                                    world,
+                                    world.random().nextInt(3, 6),
+                                    world.between(1 << 20, 64 << 20))) {
+                        FaultInjector faults = new FaultInjector(cluster);
+                        ScopedValue.where(FailPoint.OBSERVER, faults::onFailPoint)
+                                .run(() -> run(cluster, faults));
+                    }
+                });
+    }
+
+    /** Runs a scenario. Its files are kept in memory if possible, where an fsync costs nothing. */
+    static World inNewWorld(long seed, Consumer<World> scenario) {
+        try {
+            Path memory = Path.of("/dev/shm");
+            Path directory =
+                    Files.isWritable(memory)
+                                    && Files.getFileStore(memory).getUsableSpace() > 2L << 30
+                            ? Files.createTempDirectory(memory, "simulation")
+                            : Files.createTempDirectory("simulation");
+            try {
+                World world = new World(seed, directory);
+                scenario.accept(world);
+                return world;
+            } finally {
+                DirectoryCopy.delete(directory);
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static void run(SimulatedCluster cluster, FaultInjector faults) {
+        World world = cluster.world;
+        List<SimulatedWorkload> workloads =
+                List.of(
+                        new SimulatedTransactions(cluster),
+                        new SimulatedRegisters(cluster),
+                        new SimulatedExpiry(cluster));
+        SimulatedOperator operator = new SimulatedOperator(cluster);
+        world.run(SECOND); // the stores register in the order of their IDs
+        // Some seeds leave the regions idle, so that no client write hides a missing event.
+        workloads.forEach(workload -> workload.start(world.random().nextInt(5)));
+        operator.start();
+        faults.start();
+        world.run(FAULT_SECONDS * SECOND);
+
+        operator.stop();
+        workloads.forEach(SimulatedWorkload::stop);
+        world.run(faults.stop());
+        awaitConvergence(cluster, workloads);
+        workloads.forEach(SimulatedWorkload::startFinalReads);
+        awaitConvergence(cluster, workloads);
+        if (world.violation() == null) {
+            workloads.forEach(SimulatedWorkload::check);
+        }
+        world.trace("checker", "the run ends after " + world.nextSequence() + " events");
+    }
+
+    /** Runs the cluster until no work remains, and compares the replicas. */
+    static void awaitConvergence(SimulatedCluster cluster, List<SimulatedWorkload> workloads) {
+        Convergence convergence = new Convergence(cluster);
+        World world = cluster.world;
+        for (int i = 0; i < RECOVERY_SECONDS; i++) {
+            world.run(SECOND);
+            if (world.violation() != null) {
+                return;
+            }
+            if (workloads.stream().allMatch(SimulatedWorkload::isIdle)
+                    && convergence.pending().isEmpty()) {
+                convergence.checkData();
+                return;
+            }
+        }
+        convergence.replicaStates().forEach(state -> world.trace("checker", state));
+        world.fail(
+                "no recovery within "
+                        + RECOVERY_SECONDS
+                        + " s: "
+                        + String.join("; ", convergence.pending()));
+    }
+}

@@ -1,0 +1,66 @@
+package io.flaredb.it.simulation.cluster;
+
+import com.google.common.base.Throwables;
+import io.flaredb.it.simulation.world.SimulatedProcess;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.GetMembershipResponse;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.change.StoreAdminClient;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.storage.RegionId;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Sends a store's administrative calls over the simulated network. */
+record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, long ownStoreId)
+        implements StoreAdminClient {
+    private <T extends @Nullable Object> CompletableFuture<T> call(
+            long storeId, Function<StoreNode, CompletableFuture<T>> handler) {
+        return cluster.call(process, storeId, 6 * World.SECOND, handler)
+                .exceptionally(failure -> {
+                    Throwable cause = Futures.unwrap(failure);
+                    throw new ChangeRejectedException(
+                            "store " + storeId + ": " + cause.getMessage(), cause);
+                });
+    }
+
+    @Override
+    public CompletableFuture<?> createReplica(Region region, Peer peer) {
+        return call(
+                peer.getStoreId(),
+                node -> node.membershipVerifier().create(region, peer, ownStoreId, 0));
+    }
+
+    @Override
+    public CompletableFuture<?> destroyReplica(Region region, Peer peer) {
+        return call(peer.getStoreId(), node -> node.membershipVerifier().remove(region, peer));
+    }
+
+    @Override
+    public CompletableFuture<GetMembershipResponse> membership(long storeId, long regionId) {
+        return call(storeId, node -> node.membershipVerifier().describe(storeId, regionId));
+    }
+
+    @Override
+    public CompletableFuture<?> flush(RegionId region, Peer peer, long index) {
+        return call(
+                peer.getStoreId(),
+                node -> node.rangeChanges().flusher().flushLocal(region, peer, index));
+    }
+
+    @Override
+    public CompletableFuture<List<Long>> lostStores(long storeId) {
+        return CompletableFuture.completedFuture(List.of());
+    }
+
+    @Override
+    public boolean hasResponded(Throwable failure) {
+        return !(Throwables.getRootCause(failure) instanceof TimeoutException);
+    }
+}

@@ -1,0 +1,284 @@
+package io.flaredb.it.simulation.cluster;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.spi.CrossRegionException;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.client.internal.store.ClusterClient.PageLimit;
+import io.flaredb.client.internal.watcher.WatchConsumer;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.it.simulation.world.SimulatedProcess;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.server.region.RegionDescriptors;
+import io.flaredb.server.region.RegionException;
+import java.util.Collection;
+import java.util.NavigableMap;
+import java.util.NavigableSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Routes and retries the requests of a workload or a store. Every attempt of a write has the same
+ * request ID.
+ */
+public final class SimulatedClient implements ClusterClient {
+    private static final long ATTEMPT_NANOS = SECOND;
+
+    private record Route(Region region, long storeId) {}
+
+    private final SimulatedCluster cluster;
+    private final SimulatedProcess process;
+    private final World world;
+    private final RequestId session;
+    private final NavigableSet<Long> inFlight = new TreeSet<>();
+    private final NavigableMap<Bytes, Route> routes = new TreeMap<>();
+    private long lastSequence;
+
+    public SimulatedClient(SimulatedCluster cluster, SimulatedProcess process) {
+        this.cluster = cluster;
+        this.process = process;
+        this.world = cluster.world;
+        this.session =
+                RequestId.newBuilder()
+                        .setClientId(world.random().nextLong())
+                        .setSessionStartMs(world.clock(0).currentTimeMillis())
+                        .build();
+    }
+
+    /** Executes a request in the region of a key. After a failure, its outcome is unknown. */
+    public <Q, R> CompletableFuture<R> execute(
+            KvMethod<Q, R> method, Q request, Bytes key, long timeoutNanos) {
+        return execute(method, request, key, null, timeoutNanos);
+    }
+
+    private <Q, R> CompletableFuture<R> execute(
+            KvMethod<Q, R> method,
+            Q request,
+            Bytes key,
+            @Nullable KeyRange range,
+            long timeoutNanos) {
+        long sequence = ++lastSequence;
+        inFlight.add(sequence);
+        RequestId id =
+                session.toBuilder()
+                        .setSequence(sequence)
+                        .setLowestInFlight(inFlight.first())
+                        .build();
+        Q identified =
+                method.kind() == KvMethod.Kind.WRITE ? with(request, "request_id", id) : request;
+        return retry(
+                        timeoutNanos,
+                        () ->
+                                route(key)
+                                        .thenCompose(
+                                                route -> attempt(method, identified, route, range)))
+                .whenComplete((_, _) -> inFlight.remove(sequence));
+    }
+
+    private <Q, R> CompletableFuture<R> attempt(
+            KvMethod<Q, R> method, Q request, Route route, @Nullable KeyRange range) {
+        Region region = route.region();
+        if (range != null && !range.equals(RegionDescriptors.rangeOf(region))) {
+            world.reached("transaction rerouted");
+            throw new CrossRegionException(RegionRef.of(region));
+        }
+        Q routed =
+                with(
+                        request,
+                        "context",
+                        RegionContext.newBuilder()
+                                .setRegionId(region.getId())
+                                .setRegionEpoch(region.getEpoch())
+                                .build());
+        return cluster.call(
+                        process,
+                        route.storeId(),
+                        ATTEMPT_NANOS,
+                        node -> node.handler().executeAsNode(method, routed))
+                .whenComplete((_, failure) -> {
+                    if (failure != null) {
+                        onFailure(route, Futures.unwrap(failure));
+                    }
+                });
+    }
+
+    private void onFailure(Route route, Throwable failure) {
+        RegionError error =
+                failure instanceof RegionException e ? e.error() : RegionError.getDefaultInstance();
+        if (failure instanceof IllegalStateException
+                && !(failure.getCause() instanceof RaftOutcomeUnknownException)) {
+            world.fail("a request failed unexpectedly", failure);
+        }
+        if (error.getNotLeader().hasLeader()) {
+            cache(route.region(), error.getNotLeader().getLeader());
+        } else if (error.hasEpochNotMatch()) {
+            routes.values().remove(route);
+            error.getEpochNotMatch()
+                    .getCurrentRegionsList()
+                    .forEach(each -> cache(each, world.pick(each.getPeersList())));
+        } else if (!error.hasServerIsBusy()) {
+            routes.values().remove(route);
+        }
+    }
+
+    private Route cache(Region region, Peer peer) {
+        KeyRange range = RegionDescriptors.rangeOf(region);
+        Route route = new Route(region, peer.getStoreId());
+        routes.values()
+                .removeIf(each ->
+                        !RegionDescriptors.rangeOf(each.region()).intersect(range).isEmpty());
+        routes.put(range.startInclusive(), route);
+        return route;
+    }
+
+    private CompletableFuture<Route> route(Bytes key) {
+        var floor = routes.floorEntry(key);
+        if (floor != null && RegionDescriptors.rangeOf(floor.getValue().region()).contains(key)) {
+            return CompletableFuture.completedFuture(floor.getValue());
+        }
+        return callPd(pd -> pd.route(key).orElseThrow().getRegion())
+                .thenApply(region -> cache(region, world.pick(region.getPeersList())));
+    }
+
+    private <T> CompletableFuture<T> callPd(Function<PlacementDriver, T> request) {
+        return cluster.network.call(
+                process,
+                cluster.pd.process(),
+                ATTEMPT_NANOS,
+                () -> CompletableFuture.completedFuture(request.apply(cluster.pd.driver())));
+    }
+
+    private <T> CompletableFuture<T> retry(
+            long timeoutNanos, Supplier<CompletableFuture<T>> attempt) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        retry(world.nowNanos() + timeoutNanos, 2 * MILLISECOND, attempt, result);
+        return result;
+    }
+
+    private <T> void retry(
+            long endNanos,
+            long backoffNanos,
+            Supplier<CompletableFuture<T>> attempt,
+            CompletableFuture<T> result) {
+        attempt.get()
+                .whenComplete((value, failure) -> {
+                    if (failure == null) {
+                        result.complete(value);
+                    } else if (Futures.unwrap(failure) instanceof CrossRegionException) {
+                        result.completeExceptionally(failure);
+                    } else if (world.nowNanos() >= endNanos) {
+                        result.completeExceptionally(new UnavailableException("timed out"));
+                    } else {
+                        long next = Math.min(2 * backoffNanos, 300 * MILLISECOND);
+                        process.after(backoffNanos, () -> retry(endNanos, next, attempt, result));
+                    }
+                });
+    }
+
+    @SuppressWarnings("unchecked") // a builder creates the type of its message
+    private static <Q> Q with(Q request, String field, Message value) {
+        Message.Builder builder = ((Message) request).toBuilder();
+        return (Q)
+                builder.setField(builder.getDescriptorForType().findFieldByName(field), value)
+                        .build();
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendByKey(
+            KvMethod<Q, R> method, Q request, Deadline deadline) {
+        Message message = (Message) request;
+        var key =
+                (ByteString)
+                        message.getField(message.getDescriptorForType().findFieldByName("key"));
+        return execute(method, request, Bytes.wrap(key.toByteArray()), deadline.timeoutNanos());
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendToRange(
+            KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
+        return execute(method, request, range.startInclusive(), range, deadline.timeoutNanos());
+    }
+
+    @Override
+    public CompletableFuture<KeyRange> locate(Bytes key, Deadline deadline) {
+        return retry(deadline.timeoutNanos(), () -> route(key))
+                .thenApply(route -> RegionDescriptors.rangeOf(route.region()));
+    }
+
+    @Override
+    public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
+        return retry(
+                deadline.timeoutNanos(),
+                () -> callPd(pd -> new TimestampRange(pd.allocateTimestamps(count), count)));
+    }
+
+    @Override
+    public void bindTo(long clusterId) {}
+
+    @Override
+    public void close() {}
+
+    // Forwarding, namespaces, leases and watches are not simulated.
+
+    @Override
+    public <Q, R> CompletableFuture<R> send(
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public <Q, R> CompletableFuture<R> sendLocalFirst(
+            LocalAttempt<R> attempt,
+            KvMethod<Q, R> method,
+            Q request,
+            RegionContext user,
+            PageLimit limit,
+            Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public CompletableFuture<?> split(Bytes key, Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public CompletableFuture<Void> readLeases(
+            Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public WatchConsumer.Source newWatcher(
+            KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
+        throw new UnsupportedOperationException();
+    }
+}

@@ -1,0 +1,183 @@
+package io.flaredb.it.simulation.cluster;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+
+import io.flaredb.client.FlareDbException;
+import io.flaredb.it.simulation.raft.SimulatedHost;
+import io.flaredb.it.simulation.world.SimulatedProcess;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.raft.RaftFailure;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreTransport;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.Procedure;
+import io.flaredb.server.placement.PdException;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.testfaults.DirectoryCopy;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** A machine that runs a real store on a real data directory. */
+public final class SimulatedStore {
+    private final SimulatedCluster cluster;
+    private final World world;
+    private final long id;
+    private final Map<Procedure<?>, Procedure.Transition> procedures = new LinkedHashMap<>();
+    private Path directory;
+    private SimulatedProcess process;
+    private StoreNode node;
+    private boolean started;
+
+    SimulatedStore(SimulatedCluster cluster, long id) {
+        this.cluster = cluster;
+        this.world = cluster.world;
+        this.id = id;
+        this.directory = world.newDirectory();
+        boot();
+    }
+
+    private void boot() {
+        process = new SimulatedProcess(world, "store" + id);
+        process.trace("boots");
+        started = false;
+        procedures.clear();
+        var environment =
+                ServerEnvironment.DEFAULT
+                        .withScheduler(process)
+                        .withClock(world.clock(world.random().nextLong(-2_000, 2_000)));
+        // The memtables never fill, so only explicit flushes decide what a crash loses.
+        var options =
+                StoreOptions.defaults()
+                        .withEnvironment(environment)
+                        .withStorage(new StorageOptions(1 << 20, 1 << 20, 8 << 20))
+                        .withHeartbeatInterval(Duration.ofSeconds(1))
+                        .withInitialRegions(new InitialRegions(3, List.of()));
+        node =
+                StoreNode.open(
+                        directory,
+                        options,
+                        failure -> world.fail(process.host() + " stopped", failure));
+        node.controlLoop().observe(this::onTransition);
+        process.after(0, this::join);
+    }
+
+    private void join() {
+        StoreTransport.Factory transport =
+                (_, _) ->
+                        new StoreTransport(
+                                new SimulatedHost(cluster.raft, process, node.engine(), id),
+                                new SimulatedAdminClient(cluster, process, id));
+        try {
+            if (node.join(
+                            new SimulatedPdClient(cluster, process),
+                            new SimulatedClient(cluster, process),
+                            process.host() + ":1",
+                            transport)
+                    == 0) {
+                node.start();
+                started = true;
+                return;
+            }
+        } catch (PdException e) {
+            if (!e.isRetryable()) {
+                throw e;
+            }
+        }
+        process.after(200 * MILLISECOND, this::join);
+    }
+
+    private void onTransition(Procedure.Transition transition) {
+        if (!process.isAlive()) {
+            return;
+        }
+        String name = transition.procedure() + " " + transition.state();
+        world.reached(name);
+        process.trace(
+                "region " + transition.region() + " " + name + describe(transition.failure()));
+        if (transition.state() instanceof Procedure.End) {
+            procedures.remove(transition.procedure());
+        } else {
+            procedures.put(transition.procedure(), transition);
+        }
+        cluster.onTransition.accept(this, transition);
+    }
+
+    private String describe(@Nullable Throwable failure) {
+        return switch (failure) {
+            case null -> "";
+            case RegionException e ->
+                    (": " + e.error().getKindCase() + " " + e.error().getServerIsBusy().getReason())
+                            .stripTrailing();
+            case ChangeRejectedException _,
+                    ChangeFailedException _,
+                    IllegalArgumentException _,
+                    PdException _,
+                    RaftFailure _,
+                    FlareDbException _ ->
+                    ": " + failure.getMessage();
+            default -> {
+                world.fail("a procedure failed unexpectedly", failure);
+                yield "";
+            }
+        };
+    }
+
+    /**
+     * Kills the process, even within its current task, and restarts it from the files as they are
+     * now.
+     */
+    public void crash(long downNanos) {
+        if (!process.isAlive()) {
+            return;
+        }
+        process.trace("crashes");
+        process.kill();
+        Path lost = directory;
+        directory = world.newDirectory();
+        DirectoryCopy.make(lost, directory);
+        world.after(
+                downNanos,
+                () -> {
+                    node.engine().close();
+                    DirectoryCopy.delete(lost);
+                    boot();
+                });
+    }
+
+    public long id() {
+        return id;
+    }
+
+    public SimulatedProcess process() {
+        return process;
+    }
+
+    public StoreNode node() {
+        return node;
+    }
+
+    public boolean isUp() {
+        return started && process.isAlive();
+    }
+
+    /** Returns the replicas, or none while the store is down. */
+    public List<RegionPeer> replicas() {
+        return isUp() ? List.copyOf(node.regions()) : List.of();
+    }
+
+    /** Returns the states of the procedures that have not ended. */
+    public Collection<Procedure.Transition> procedures() {
+        return procedures.values();
+    }
+}

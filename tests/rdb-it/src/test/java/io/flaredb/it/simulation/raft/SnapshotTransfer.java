@@ -1,0 +1,184 @@
+package io.flaredb.it.simulation.raft;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.raft.GroupBusyException;
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.StateMachine;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.snapshot.SnapshotFiles;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Compacts a replica's log, and copies its data through real SST files. As in production, the data
+ * can be ahead of the snapshot's position.
+ */
+final class SnapshotTransfer {
+    private record Export(LogRecord position, SnapshotFiles files, byte[] metadata) {}
+
+    private final SimulatedGroup<?> group;
+    private final ReplicaStorage storage;
+    private final World world;
+    private boolean saving;
+    private boolean fetching;
+    private long nextFetchNanos;
+
+    SnapshotTransfer(SimulatedGroup<?> group) {
+        this.group = group;
+        this.storage = group.host.engine.replicas();
+        this.world = group.process.world();
+    }
+
+    boolean isFetching() {
+        return fetching;
+    }
+
+    CompletableFuture<Void> save() {
+        if (saving || fetching) {
+            return CompletableFuture.failedFuture(
+                    new GroupBusyException("another snapshot is in progress"));
+        }
+        saving = true;
+        return CompletableFuture.supplyAsync(this::appliedPosition, group.applier.thread)
+                .thenAcceptAsync(
+                        position -> {
+                            if (group.isRunning() && position.index() > 0) {
+                                storage.flush(
+                                        group.region(),
+                                        storage.applyState(group.region()).appliedIndex());
+                                group.log.compact(position);
+                            }
+                        },
+                        group.process)
+                .whenComplete((_, _) -> saving = false);
+    }
+
+    private LogRecord appliedPosition() {
+        long index = group.applier.appliedIndex;
+        if (index > group.log.snapshot().index() && !group.applier.machine.allowsCompaction()) {
+            throw new GroupBusyException("a split or merge needs the log");
+        }
+        return new LogRecord(
+                index, group.log.termAt(index), group.log.configurationAt(index).voters());
+    }
+
+    private CompletableFuture<Export> export(long minIndex) {
+        CompletableFuture<?> saved =
+                group.log.snapshot().index() >= minIndex
+                        ? CompletableFuture.completedFuture(null)
+                        : save();
+        return saved.thenApply(_ -> {
+            if (!group.isRunning() || group.log.snapshot().index() < minIndex) {
+                throw new GroupBusyException("the replica is behind");
+            }
+            StateMachine<?> machine = group.applier.machine;
+            return new Export(
+                    group.log.snapshot(),
+                    storage.export(
+                            group.region(), machine.range(), world.newDirectory(), () -> false),
+                    machine.snapshotMetadata());
+        });
+    }
+
+    private CompletableFuture<Export> fetch(RaftPeer from, long minIndex) {
+        Executor download =
+                task -> group.process.after(world.between(MILLISECOND, 3 * SECOND), task);
+        return group.host
+                .call(group.region(), from, source -> source.snapshots.export(minIndex))
+                .thenApply(this::check)
+                .thenApplyAsync(this::check, download);
+    }
+
+    private Export check(Export export) {
+        try {
+            group.applier.machine.checkSnapshot(export.files().applyState());
+            return export;
+        } catch (IllegalStateException e) {
+            world.reached("snapshot rejected");
+            group.trace("rejects a snapshot: " + e.getMessage());
+            throw e;
+        }
+    }
+
+    /** Installs the snapshot that the leader has offered. */
+    void accept(RaftPeer leader, LogRecord position) {
+        if (saving || fetching || world.nowNanos() < nextFetchNanos) {
+            return;
+        }
+        fetching = true;
+        fetch(leader, position.index())
+                .whenComplete((export, _) ->
+                        group.applier.thread.execute(() -> {
+                            fetching = false;
+                            nextFetchNanos = world.nowNanos() + SECOND / 2;
+                            if (export != null
+                                    && group.isRunning()
+                                    && position.index() > group.applier.appliedIndex) {
+                                install(export, position);
+                                group.loadSnapshot();
+                            }
+                        }));
+    }
+
+    /** Fetches the data of an incomplete replica from any member, and then starts the replica. */
+    void recover() {
+        Set<RaftPeer> peers = new LinkedHashSet<>(group.applier.machine.lastKnownPeers());
+        peers.addAll(group.log.snapshot().voters().current());
+        long minIndex =
+                Math.max(1, Math.max(group.log.snapshot().index(), group.log.firstIndex() - 1));
+        fetch(world.pick(List.copyOf(peers)), minIndex)
+                .whenComplete(
+                        (export, _) -> group.process.execute(() -> onRecoveryFetched(export)));
+    }
+
+    private void onRecoveryFetched(@Nullable Export export) {
+        if (group.state().role() == GroupState.Role.FAILED) {
+            return;
+        }
+        if (export == null
+                || storage.applyState(group.region())
+                        .bounds()
+                        .isNewerThan(export.files().applyState().bounds())) {
+            group.process.after(SECOND / 4, this::recover);
+        } else {
+            world.reached("snapshot recovers a replica");
+            install(export, export.position());
+            group.start();
+        }
+    }
+
+    private void install(Export export, LogRecord position) {
+        StateMachine<?> machine = group.applier.machine;
+        KeyRange before = machine.range();
+        ApplyState state = export.files().applyState();
+        group.trace(
+                "installs a snapshot at index %d with data up to %d, version %d"
+                        .formatted(
+                                position.index(), state.appliedIndex(), state.bounds().version()));
+        storage.install(
+                group.region(),
+                before,
+                export.files(),
+                position.index(),
+                position.encodeHeader(),
+                () -> machine.onSnapshotInstalled(export.metadata()));
+        group.log.continueAfter(position);
+        world.reached("snapshot installed");
+        if (!before.equals(machine.range())) {
+            world.reached(
+                    before.intersect(machine.range()).equals(before)
+                            ? "snapshot skips a merge"
+                            : "snapshot skips a split");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+package io.flaredb.it.simulation.world;
+
+import io.flaredb.rpc.TaskScheduler;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.random.RandomGenerator;
+
+/**
+ * One incarnation of a server or client. Each task runs atomically after a random delay, so the
+ * seed decides how the threads interleave.
+ */
+public final class SimulatedProcess implements TaskScheduler, Executor {
+    private final World world;
+    private final String host;
+    private long pausedUntilNanos;
+    private boolean alive = true;
+
+    public SimulatedProcess(World world, String host) {
+        this.world = world;
+        this.host = host;
+    }
+
+    public World world() {
+        return world;
+    }
+
+    public String host() {
+        return host;
+    }
+
+    public boolean isAlive() {
+        return alive;
+    }
+
+    /** Returns whether the current event belongs to this process. */
+    public boolean isRunning() {
+        return alive && world.running == this;
+    }
+
+    /** Drops all tasks and later messages. The current task continues without an effect. */
+    public void kill() {
+        alive = false;
+    }
+
+    public void pause(long nanos) {
+        pausedUntilNanos = world.nowNanos() + nanos;
+    }
+
+    public void trace(String text) {
+        if (alive) {
+            world.trace(host, text);
+        }
+    }
+
+    public void after(long delayNanos, Runnable task) {
+        world.after(delayNanos, () -> runUnlessPaused(task));
+    }
+
+    private void runUnlessPaused(Runnable task) {
+        if (world.nowNanos() < pausedUntilNanos) {
+            after(pausedUntilNanos - world.nowNanos() + world.latencyNanos(), task);
+        } else if (alive) {
+            world.running = this;
+            task.run();
+        }
+    }
+
+    @Override
+    public void execute(Runnable task) {
+        after(world.latencyNanos(), task);
+    }
+
+    @Override
+    public long nanoTime() {
+        return world.nowNanos();
+    }
+
+    @Override
+    public RandomGenerator random() {
+        return world.random();
+    }
+
+    @Override
+    public SimulatedThread newSerialExecutor(String name) {
+        return new SimulatedThread(this);
+    }
+
+    @Override
+    public ThreadPoolExecutor newPool(String name, int threads, int maxQueued) {
+        return new ThreadPoolExecutor(
+                0, threads, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1)) {
+            @Override
+            public void execute(Runnable task) {
+                SimulatedProcess.this.execute(task);
+            }
+        };
+    }
+
+    @Override
+    public Executor virtualThreads(String name) {
+        return this;
+    }
+
+    @Override
+    public Executor platformThreads(String name) {
+        return this;
+    }
+}

@@ -1,0 +1,154 @@
+package io.flaredb.it.simulation.world;
+
+import com.google.common.base.Throwables;
+import io.flaredb.rpc.TimeSource;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.PriorityQueue;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import java.util.random.RandomGenerator;
+import org.jspecify.annotations.Nullable;
+
+/** The virtual clock, the event queue, the random numbers and the trace of one run. */
+public final class World {
+    public static final long MILLISECOND = 1_000_000;
+    public static final long SECOND = 1_000 * MILLISECOND;
+    private static final long START_MILLIS = 1_800_000_000_000L;
+
+    private record Event(long nanos, long sequence, Runnable action) implements Comparable<Event> {
+        @Override
+        public int compareTo(Event other) {
+            return nanos != other.nanos
+                    ? Long.compare(nanos, other.nanos)
+                    : Long.compare(sequence, other.sequence);
+        }
+    }
+
+    private final PriorityQueue<Event> events = new PriorityQueue<>();
+    private final RandomGenerator random;
+    private final Path directory;
+    private final List<String> trace = new ArrayList<>();
+    private final Map<String, Long> counts = new TreeMap<>();
+    private long nowNanos;
+    private long lastSequence;
+    private double stallProbability;
+    private @Nullable String violation;
+    @Nullable SimulatedProcess running;
+
+    public World(long seed, Path directory) {
+        this.random = new SplittableRandom(seed);
+        this.directory = directory;
+    }
+
+    public long nowNanos() {
+        return nowNanos;
+    }
+
+    public TimeSource clock(long skewMillis) {
+        return new TimeSource(
+                () -> START_MILLIS + skewMillis + nowNanos / MILLISECOND, this::nowNanos);
+    }
+
+    /** Returns a number that is higher than all earlier ones. */
+    public long nextSequence() {
+        return ++lastSequence;
+    }
+
+    public Path newDirectory() {
+        try {
+            return Files.createDirectory(directory.resolve(Long.toString(nextSequence())));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    public RandomGenerator random() {
+        return random;
+    }
+
+    public boolean chance(double probability) {
+        return random.nextDouble() < probability;
+    }
+
+    public <T> T pick(List<T> items) {
+        return items.get(random.nextInt(items.size()));
+    }
+
+    /** Returns a number between the bounds. Every order of magnitude is equally likely. */
+    public long between(long min, long max) {
+        return (long) (min * StrictMath.pow((double) max / min, random.nextDouble()));
+    }
+
+    /** Sets how often a thread or a message is delayed for long. */
+    public void setStallProbability(double value) {
+        stallProbability = value;
+    }
+
+    long latencyNanos() {
+        return chance(stallProbability)
+                ? between(MILLISECOND, 2 * SECOND)
+                : random.nextLong(1, MILLISECOND);
+    }
+
+    /** Schedules an event outside any process. */
+    public void after(long delayNanos, Runnable action) {
+        events.add(new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), action));
+    }
+
+    /** Runs the events of a period. Stops at the first violation. */
+    public void run(long nanos) {
+        long endNanos = nowNanos + nanos;
+        while (violation == null && !events.isEmpty() && events.element().nanos() <= endNanos) {
+            Event event = events.remove();
+            nowNanos = event.nanos();
+            try {
+                event.action().run();
+            } catch (RuntimeException | AssertionError e) {
+                fail("an event failed", e);
+            }
+            running = null;
+        }
+        nowNanos = endNanos;
+    }
+
+    public void trace(Object actor, String text) {
+        trace.add(
+                "%4d.%06d %-8s %s"
+                        .formatted(nowNanos / SECOND, nowNanos % SECOND / 1_000, actor, text));
+    }
+
+    public List<String> trace() {
+        return trace;
+    }
+
+    /** Counts an occurrence of a state for the coverage report. */
+    public void reached(String state) {
+        counts.merge(state, 1L, Long::sum);
+    }
+
+    public Map<String, Long> counts() {
+        return counts;
+    }
+
+    /** Ends the run. It does not throw, because the code under test could catch that. */
+    public void fail(String message) {
+        if (violation == null) {
+            violation = message;
+            trace("checker", "VIOLATION: " + message);
+        }
+    }
+
+    public void fail(String message, Throwable cause) {
+        fail(message + ": " + Throwables.getStackTraceAsString(cause));
+    }
+
+    public @Nullable String violation() {
+        return violation;
+    }
+}
