@@ -193,6 +193,7 @@ final class EmbeddedBackend implements Backend {
                 () -> {
                     fatal.check();
                     return Futures.started(() -> change.apply(node.regionOf(key)))
+                            .copy()
                             .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                             .exceptionally(error -> {
                                 throw changeFailure(error);

@@ -72,7 +72,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
-import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -140,7 +139,7 @@ public final class StoreNode implements AutoCloseable {
         this.options = options;
         this.onFatal = onFatal;
         this.scheduler = options.environment().scheduler();
-        this.loop = new ControlLoop(scheduler, "control");
+        this.loop = new ControlLoop(scheduler, "control", this::fail);
         this.services = new ServiceDirectory(scheduler, this::triggerHeartbeat);
         this.incarnation = scheduler.random().nextLong(1, Long.MAX_VALUE);
         ClusterVersion.registerGauge(
@@ -244,8 +243,9 @@ public final class StoreNode implements AutoCloseable {
 
             if (engine.identity().isEmpty()) {
                 // Persist the UUID first, so that registration is idempotent across a crash.
-                RandomGenerator random = options.environment().scheduler().random();
-                UUID uuid = new UUID(random.nextLong(), random.nextLong());
+                byte[] random = new byte[UuidBytes.LENGTH];
+                options.environment().scheduler().random().nextBytes(random);
+                UUID uuid = UUID.nameUUIDFromBytes(random);
                 engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, uuid, 0, 0));
             }
             return new StoreNode(
@@ -695,9 +695,9 @@ public final class StoreNode implements AutoCloseable {
     public synchronized void close() {
         StoreRuntime current = runtime;
         if (current != null) {
-            current.stallDetector().close();
             current.heartbeats().close();
             drain();
+            current.stallDetector().close();
         }
         loop.close();
         writeThrottle.close();

@@ -42,6 +42,7 @@ import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -123,13 +124,12 @@ record StoreRuntime(
                                 verifier,
                                 storeAdmin,
                                 key -> pd.region(self.clusterId(), key)));
+        ControlLoop watchdog = new ControlLoop(loop.scheduler(), "stall-detector", onFatal);
         StallDetector stallDetector =
                 new StallDetector(
-                        loop.scheduler(),
+                        new ChangeContext(watchdog, storeAdmin, options.electionTimeout()),
                         engine,
-                        regions::all,
-                        storeAdmin,
-                        options.electionTimeout());
+                        regions::all);
         RegionRecoverer recoverer =
                 new RegionRecoverer(engine, regions, lifecycle, options.environment());
         BanDetector banDetector =
@@ -228,6 +228,7 @@ record StoreRuntime(
     void start() {
         expiry.start();
         regions.startAll(this::onRegionsChanged);
+        changes.loop.repeat(Duration.ofSeconds(1), lifecycle::followLog); // if an event has failed
         rangeChanges.start();
         heartbeats.start(heartbeatTask);
         compactor.start();

@@ -18,7 +18,7 @@ import java.util.function.Supplier;
  * only, unless noted.
  */
 public final class ChangeContext {
-    final ControlLoop loop;
+    public final ControlLoop loop;
     final StoreAdminClient otherStores;
     final Duration electionTimeout;
 

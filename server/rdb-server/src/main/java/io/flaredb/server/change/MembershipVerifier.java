@@ -15,6 +15,8 @@ import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Creates or deletes a replica on this store once the region's Raft group confirms the change. A
@@ -62,7 +64,7 @@ public final class MembershipVerifier {
      * @throws RegionException if the replica is not a member yet
      */
     public CompletableFuture<GetMembershipResponse> describe(long requestStoreId, long regionId) {
-        return loop.submit(() -> viewOf(requestStoreId, regionId));
+        return submit(() -> viewOf(requestStoreId, regionId));
     }
 
     private CompletableFuture<GetMembershipResponse> viewOf(long requestStoreId, long regionId) {
@@ -115,7 +117,7 @@ public final class MembershipVerifier {
      */
     public CompletableFuture<?> create(
             Region region, Peer peer, long leaderStoreId, long sizeBytes) {
-        return loop.submit(() -> confirmAddition(region, peer, leaderStoreId, sizeBytes));
+        return submit(() -> confirmAddition(region, peer, leaderStoreId, sizeBytes));
     }
 
     private CompletableFuture<?> confirmAddition(
@@ -207,7 +209,7 @@ public final class MembershipVerifier {
      * @throws ChangeRejectedException if the group does not confirm the removal
      */
     public CompletableFuture<?> remove(Region reported, Peer peer) {
-        return loop.submit(() -> removeIfConfirmed(reported, peer));
+        return submit(() -> removeIfConfirmed(reported, peer));
     }
 
     private CompletableFuture<?> removeIfConfirmed(Region reported, Peer peer) {
@@ -281,5 +283,10 @@ public final class MembershipVerifier {
                     "%s is %s; it must be between %d and %d"
                             .formatted(field, Long.toUnsignedString(value), min, max));
         }
+    }
+
+    private <T extends @Nullable Object> CompletableFuture<T> submit(
+            Supplier<CompletableFuture<T>> operation) {
+        return loop.submit(() -> regions.startup().thenComposeAsync(_ -> operation.get(), loop));
     }
 }

@@ -110,7 +110,7 @@ public final class ReplicaReconciler {
         frozenSweeps.keySet().retainAll(frozen);
         for (RegionPeer leader : frozen) {
             if (frozenSweeps.merge(leader, 1, Integer::sum) % MAX_FROZEN_SWEEPS == 0) {
-                var _ = leader.group().transferLeadership();
+                var _ = loop.offload(() -> leader.group().transferLeadership());
             }
         }
     }

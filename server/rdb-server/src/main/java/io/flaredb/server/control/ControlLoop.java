@@ -38,6 +38,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
     private final TaskScheduler scheduler;
     private final ScheduledExecutorService thread;
     private final Executor workers;
+    private final Consumer<Throwable> onFatal;
     private final LogRateLimiter failureLog = new LogRateLimiter();
     private final Set<CompletableFuture<?>> submitted = ConcurrentHashMap.newKeySet();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
@@ -58,7 +59,12 @@ public final class ControlLoop implements Executor, AutoCloseable {
         }
     }
 
-    public ControlLoop(TaskScheduler scheduler, String name) {
+    /**
+     * Creates a loop. It calls {@code onFatal} if it cannot queue an event, because a procedure
+     * would wait forever.
+     */
+    public ControlLoop(TaskScheduler scheduler, String name, Consumer<Throwable> onFatal) {
+        this.onFatal = onFatal;
         this.scheduler = scheduler;
         this.thread = scheduler.newSerialExecutor(name);
         this.workers = scheduler.virtualThreads(name + "-worker");
@@ -80,6 +86,9 @@ public final class ControlLoop implements Executor, AutoCloseable {
             return thread.schedule(() -> handle(event), delay.toNanos(), TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException e) {
             return CompletableFuture.failedFuture(e);
+        } catch (OutOfMemoryError e) {
+            onFatal.accept(e);
+            throw e;
         }
     }
 

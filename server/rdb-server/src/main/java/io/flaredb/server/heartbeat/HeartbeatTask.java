@@ -275,9 +275,12 @@ public final class HeartbeatTask implements Runnable {
         Futures.started(() -> CompletableFuture.supplyAsync(this::maintain, maintenanceThreads))
                 .thenCompose(split -> split)
                 .whenComplete((again, failure) -> {
+                    if (failure != null) { // the store reports it elsewhere
+                        log.debug("region maintenance failed", failure);
+                    }
                     if (failure == null && again) {
                         runMaintenance();
-                    } else { // the store reports a failure elsewhere
+                    } else {
                         maintenanceRunning.set(false);
                     }
                 });

@@ -1,6 +1,5 @@
 package io.flaredb.server.heartbeat;
 
-import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.rpc.LogBurstLimiter;
@@ -79,8 +78,8 @@ final class StepRunner {
             RegionPeer region, RegionHeartbeatResponse response, @Nullable Throwable failure) {
         long regionId = region.id().value();
         // After a region error, the leader is busy or has changed.
-        if (failure != null && !(Futures.unwrap(failure) instanceof RegionException)) {
-            String error = String.valueOf(Futures.unwrap(failure).getMessage());
+        if (failure != null && !(failure instanceof RegionException)) {
+            String error = String.valueOf(failure.getMessage());
             FAILURE_LOG.log("region {}: scheduler step failed: {}", region.id(), error);
             unreportedErrors.put(
                     regionId, error.substring(0, Math.min(error.length(), MAX_ERROR_LENGTH)));

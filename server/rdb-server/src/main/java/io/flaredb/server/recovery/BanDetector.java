@@ -125,7 +125,9 @@ public final class BanDetector {
         if (unresponsive.isEmpty() || !checking.compareAndSet(false, true)) {
             return;
         }
-        query(unresponsive, () -> onFatal.accept(recordBan()))
+        CompletableFuture<Boolean> banned = new CompletableFuture<>();
+        banned.thenRun(() -> onFatal.accept(recordBan()));
+        query(unresponsive, () -> banned.complete(true))
                 .whenComplete((_, _) -> checking.set(false));
     }
 

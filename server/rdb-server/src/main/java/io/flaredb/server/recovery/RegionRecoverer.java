@@ -78,6 +78,7 @@ public final class RegionRecoverer {
      *     stopping
      */
     public List<ReplicaState> replicaStates() {
+        regions.startup().join();
         regions.checkRunning();
         return regions.all().stream().map(this::stateOf).toList();
     }

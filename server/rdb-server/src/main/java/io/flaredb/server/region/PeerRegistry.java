@@ -69,6 +69,7 @@ public final class PeerRegistry {
     private final Set<RegionPeer> childrenToStart = ConcurrentHashMap.newKeySet();
     private final Set<RegionPeer> changed = ConcurrentHashMap.newKeySet();
     private final Runnable reportChanges;
+    private volatile CompletableFuture<Boolean> startup = CompletableFuture.completedFuture(true);
     private volatile @Nullable Consumer<List<RegionPeer>> listener; // null unless running
 
     /** Makes a split atomic for overlap checks. */
@@ -110,6 +111,22 @@ public final class PeerRegistry {
      * @param onLoop from now on, receives the replicas that have changed
      */
     public void startAll(Consumer<List<RegionPeer>> onLoop) {
+        startup = new CompletableFuture<>();
+        try {
+            startStored();
+            listener = onLoop;
+            reportChanges.run();
+        } finally {
+            startup.complete(true);
+        }
+    }
+
+    /** Completes when {@link #startAll} is not running. */
+    public CompletableFuture<?> startup() {
+        return startup;
+    }
+
+    private void startStored() {
         // All replicas are registered first, because a replayed split or merge involves two.
         new HashMap<>(engine.regions())
                 .forEach((id, stored) -> {
@@ -128,8 +145,6 @@ public final class PeerRegistry {
                     }
                 });
         List.copyOf(peers.values()).forEach(this::start);
-        listener = onLoop;
-        reportChanges.run();
     }
 
     private boolean isUnflushedChild(RegionId id, Region descriptor) {

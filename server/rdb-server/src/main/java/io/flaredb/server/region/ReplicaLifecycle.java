@@ -153,6 +153,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
         this.storeId = storeId;
         this.regions = regions;
         this.onFatal = onFatal;
+        disk.execute(() -> {}); // the process may be unable to start a thread later
     }
 
     private CompletableFuture<?> enqueue(long regionId, Supplier<Plan> checks) {
@@ -169,7 +170,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
      */
     public void followLog() {
         for (RegionPeer peer : regions.all()) {
-            if (planFromLog(peer) != Plan.NOTHING && queued.add(peer)) {
+            if (planFromLog(peer) != Plan.NOTHING && !queued.contains(peer)) {
                 if (peer.mergePhase() == MergePhase.MERGED) {
                     FailPoint.MERGE_APPLIED.reached();
                 }
@@ -185,6 +186,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
                                     onFatal.accept(failure);
                                     return false;
                                 });
+                queued.add(peer);
             }
         }
     }

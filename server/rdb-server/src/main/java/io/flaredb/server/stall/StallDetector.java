@@ -2,10 +2,8 @@ package io.flaredb.server.stall;
 
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.LogBurstLimiter;
-import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.LeaderTransfer;
-import io.flaredb.server.change.StoreAdminClient;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
@@ -54,18 +52,21 @@ public final class StallDetector implements AutoCloseable {
 
     private volatile boolean stalled;
 
-    /** Creates a detector that watches the disk and the state machines once it is started. */
+    /**
+     * Creates a detector that watches the disk and the state machines once it is started. It owns
+     * the loop of {@code transfers}.
+     */
     public StallDetector(
-            TaskScheduler scheduler,
+            ChangeContext transfers,
             StorageEngine engine,
-            Supplier<Collection<RegionPeer>> regions,
-            StoreAdminClient otherStores,
-            Duration electionTimeout) {
+            Supplier<Collection<RegionPeer>> regions) {
         this.engine = engine;
         this.regions = regions;
-        this.timer = new ControlLoop(scheduler, "stall-detector");
-        this.transfers = new ChangeContext(timer, otherStores, electionTimeout);
-        this.disk = StallProbe.ofDisk(() -> engine.replicas().logBusyNanos(), scheduler::nanoTime);
+        this.timer = transfers.loop;
+        this.transfers = transfers;
+        this.disk =
+                StallProbe.ofDisk(
+                        () -> engine.replicas().logBusyNanos(), timer.scheduler()::nanoTime);
     }
 
     /**

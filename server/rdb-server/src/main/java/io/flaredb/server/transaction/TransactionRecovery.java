@@ -149,8 +149,7 @@ final class TransactionRecovery {
         }
 
         private void onStatus(TxnStatusResponse status) {
-            if (status.hasCommit()
-                    && region.stateMachine().transactions().part(part.id()) != null) {
+            if (status.hasCommit()) {
                 end(status.getCommit());
             } else {
                 finish(false);
@@ -158,6 +157,10 @@ final class TransactionRecovery {
         }
 
         private void end(boolean commit) {
+            if (region.stateMachine().transactions().part(part.id()) == null) {
+                finish(false);
+                return;
+            }
             enter(
                     commit ? State.COMMITTING : State.ABORTING,
                     propose(region, new Command.Finish(part.id(), commit)),
