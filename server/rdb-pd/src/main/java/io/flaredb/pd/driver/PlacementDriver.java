@@ -135,7 +135,7 @@ public final class PlacementDriver implements AutoCloseable {
         this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.activity = new ActivityTracker(environment.clock());
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
-        this.splitPolicy = new SplitPolicy(state, storeMonitor, options);
+        this.splitPolicy = new SplitPolicy(state, storeMonitor, regionStats::hasLeader, options);
         this.steps =
                 new StepCoordinator(
                         state,
@@ -162,7 +162,7 @@ public final class PlacementDriver implements AutoCloseable {
                         journal,
                         environment.meterRegistry(),
                         steps::onSplit,
-                        this::forgetRegion);
+                        this::onMergedAway);
         this.regionHeartbeats =
                 new RegionHeartbeatProcessor(state, routes, disputes, regionStats, activity, steps);
         this.recovery =
@@ -506,8 +506,8 @@ public final class PlacementDriver implements AutoCloseable {
         splitPolicy.set(request);
     }
 
-    private void forgetRegion(long regionId) {
-        regionStats.forget(regionId);
+    private void onMergedAway(long regionId, long targetId) {
+        regionStats.merge(regionId, targetId);
         disputes.end(regionId);
         steps.forget(regionId);
     }

@@ -1,5 +1,6 @@
 package io.flaredb.pd.driver;
 
+import com.google.common.math.LongMath;
 import io.flaredb.pd.schedule.RegionLoad;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -43,7 +44,16 @@ final class RegionStatsCache {
             long appliedIndex,
             Size size,
             double requestRate,
-            Set<Long> unresponsivePeerIds) {}
+            Set<Long> unresponsivePeerIds) {
+        LeaderReport plus(Size other) {
+            Size sum =
+                    new Size(
+                            size.version,
+                            LongMath.saturatedAdd(size.bytes, other.bytes),
+                            LongMath.saturatedAdd(size.keys, other.keys));
+            return new LeaderReport(nanos, appliedIndex, sum, requestRate, unresponsivePeerIds);
+        }
+    }
 
     private record StoreReport(long nanos, boolean writable, Set<Long> leaderlessRegionIds) {}
 
@@ -104,8 +114,15 @@ final class RegionStatsCache {
                         Math.round(report.requestRate()));
     }
 
-    void forget(long regionId) {
-        byRegion.remove(regionId);
+    /**
+     * Counts a source's data as its target's until that is measured. Otherwise their stores would
+     * seem emptier, and receive replicas.
+     */
+    void merge(long sourceId, long targetId) {
+        LeaderReport source = byRegion.remove(sourceId);
+        if (source != null) {
+            byRegion.computeIfPresent(targetId, (_, target) -> target.plus(source.size()));
+        }
     }
 
     /** Records a heartbeat from a registered store. */

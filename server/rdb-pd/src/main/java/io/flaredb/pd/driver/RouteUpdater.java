@@ -21,7 +21,7 @@ final class RouteUpdater {
     private final MetadataStore metadata;
     private final EventJournal journal;
     private final LongConsumer onSplit;
-    private final LongConsumer onMergedAway;
+    private final BiConsumer<Long, Long> onMergedAway;
     private final Counter splits;
     private final Counter merges;
 
@@ -30,7 +30,7 @@ final class RouteUpdater {
             EventJournal journal,
             MeterRegistry metrics,
             LongConsumer onSplit,
-            LongConsumer onMergedAway) {
+            BiConsumer<Long, Long> onMergedAway) {
         this.onSplit = onSplit;
         this.metadata = metadata;
         this.journal = journal;
@@ -73,7 +73,7 @@ final class RouteUpdater {
                 (source, target) -> {
                     merges.increment();
                     journal.regionMerged(source, target);
-                    onMergedAway.accept(source);
+                    onMergedAway.accept(source, target);
                 });
     }
 

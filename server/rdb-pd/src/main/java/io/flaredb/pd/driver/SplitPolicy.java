@@ -7,13 +7,13 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.PlacementDriverException.InvalidRequest;
+import io.flaredb.pd.metadata.AdmittedSplit;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.SchedulerKind;
-import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
@@ -22,12 +22,16 @@ import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionSettings;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
-import java.util.ArrayDeque;
-import java.util.Deque;
+import io.flaredb.storage.RawEntry;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -45,21 +49,27 @@ final class SplitPolicy {
     private static final int MAX_ADMITTED = 1_024;
     private static final long SPLIT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
 
-    private record AdmittedSplit(Region parent, Bytes key, long nanos) {}
-
     private final MetadataStore metadata;
     private final StoreMonitor stores;
+    private final LongPredicate hasLeader;
     private final PdOptions options;
 
     /**
-     * The latest splits, which the routes may not show yet. Guarded by the metadata's write lock.
+     * The persisted splits, oldest first, and when this leader learned of each. Guarded by the
+     * metadata's write lock.
      */
-    private final Deque<AdmittedSplit> admitted = new ArrayDeque<>();
+    private final Map<AdmittedSplit, Long> admitted = new LinkedHashMap<>();
 
-    SplitPolicy(MetadataStore metadata, StoreMonitor stores, PdOptions options) {
+    SplitPolicy(
+            MetadataStore metadata,
+            StoreMonitor stores,
+            LongPredicate hasLeader,
+            PdOptions options) {
+        this.hasLeader = hasLeader;
         this.metadata = metadata;
         this.stores = stores;
         this.options = options;
+        metadata.inheritedSplits().forEach(split -> admitted.put(split, nanoTime()));
     }
 
     /** Returns the settings in effect. A maximum size of 0 disables automatic splits and merges. */
@@ -151,7 +161,7 @@ final class SplitPolicy {
                                     RegionValidator.name(routes.getLast().getRegion()),
                                     ClusterState.startOf(routes.getLast())));
         }
-        for (AdmittedSplit split : admitted) {
+        for (AdmittedSplit split : admitted.keySet()) {
             if (divides(split.key(), prefix) && mayBeRunning(split, state)) {
                 throw new InvalidRequest(
                         "cannot protect prefix %s: a split at key %s is in progress"
@@ -160,11 +170,27 @@ final class SplitPolicy {
         }
     }
 
+    /** A timeout alone proves nothing: the stores may have been unable to report the split. */
     private boolean mayBeRunning(AdmittedSplit split, ClusterState state) {
         RegionRoute route = state.regionOf(split.key());
         return route != null
-                && RegionEpochs.compareRanges(route.getRegion(), split.parent()) <= 0
-                && nanoTime() - split.nanos() < SPLIT_TIMEOUT_NANOS;
+                && route.getRegion().getEpoch().getVersion() <= split.parentVersion()
+                && (nanoTime() - Objects.requireNonNull(admitted.get(split)) < SPLIT_TIMEOUT_NANOS
+                        || !hasLeader.test(route.getRegion().getId()));
+    }
+
+    /** Returns the records that add a split and delete those that have ended. */
+    private List<RawEntry> admit(AdmittedSplit split, ClusterState state) {
+        List<RawEntry> records = new ArrayList<>();
+        for (AdmittedSplit earlier : List.copyOf(admitted.keySet())) {
+            if (admitted.size() >= MAX_ADMITTED || !mayBeRunning(earlier, state)) {
+                admitted.remove(earlier);
+                records.add(MetadataCodec.endedSplit(earlier));
+            }
+        }
+        admitted.put(split, nanoTime());
+        records.add(MetadataCodec.admittedSplit(split));
+        return records;
     }
 
     /** Implements AllocateSplit of pdpb.proto. */
@@ -181,11 +207,11 @@ final class SplitPolicy {
                 child.addPeers(peer.toBuilder().setId(next.nextPeerId()));
                 next = next.withPeerIdAllocated();
             }
-            if (admitted.size() == MAX_ADMITTED) {
-                admitted.removeFirst();
-            }
-            admitted.add(new AdmittedSplit(parent, key, nanoTime()));
-            return new Change(next, List.of(MetadataCodec.nextPeerId(next.nextPeerId())));
+            long version = parent.getEpoch().getVersion();
+            List<RawEntry> records =
+                    admit(new AdmittedSplit(child.getRegionId(), version, key), state);
+            records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
+            return new Change(next, records);
         });
         return child.build();
     }

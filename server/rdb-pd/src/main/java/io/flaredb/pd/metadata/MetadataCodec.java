@@ -46,6 +46,7 @@ import org.jspecify.annotations.Nullable;
  * "next-store-id"            [u64 id]
  * "recovery/" [u64 region]   pdpb.RegionRecovery that may not have finished
  * "region/" [u64 region id]  pdpb.RegionRoute: region, leader and term only
+ * "split/" [u64 child id]    [u64 version of the parent][split key]
  * "step/" [u64 region id]    pdpb.ScheduledStep: the region's step in flight
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
  *                            replaced_by, incarnation, labels, lifecycle, version]
@@ -68,6 +69,7 @@ public final class MetadataCodec {
     private static final Bytes LOST_STORES = Bytes.utf8("lost-stores");
     private static final Bytes RECOVERY = Bytes.utf8("recovery/");
     private static final Bytes REGION = Bytes.utf8("region/");
+    private static final Bytes SPLIT = Bytes.utf8("split/");
     private static final Bytes STEP = Bytes.utf8("step/");
     private static final Bytes STORE = Bytes.utf8("store/");
 
@@ -133,6 +135,18 @@ public final class MetadataCodec {
 
     public static RawEntry step(ScheduledStep step) {
         return new RawEntry(keyWithId(STEP, step.getRegionId()), Bytes.wrap(step.toByteArray()));
+    }
+
+    public static RawEntry admittedSplit(AdmittedSplit split) {
+        ByteBuffer value =
+                ByteBuffer.allocate(Long.BYTES + split.key().size())
+                        .putLong(split.parentVersion())
+                        .put(split.key().unsafeArray());
+        return new RawEntry(keyWithId(SPLIT, split.childId()), Bytes.wrap(value.array()));
+    }
+
+    public static RawEntry endedSplit(AdmittedSplit split) {
+        return new RawEntry(keyWithId(SPLIT, split.childId()), Bytes.EMPTY);
     }
 
     /** Returns the entry of a region whose step has ended: an entry with an empty value. */
@@ -237,6 +251,7 @@ public final class MetadataCodec {
      */
     public static final class StateBuilder {
         private final NavigableMap<Long, StoreRecord> stores = new TreeMap<>(Long::compareUnsigned);
+        private final Map<Long, AdmittedSplit> splits = new TreeMap<>();
         private RouteTable regions = RouteTable.EMPTY;
         private final NavigableMap<Long, ScheduledStep> steps =
                 new TreeMap<>(Long::compareUnsigned);
@@ -264,6 +279,10 @@ public final class MetadataCodec {
             }
         }
 
+        List<AdmittedSplit> admittedSplits() {
+            return List.copyOf(splits.values());
+        }
+
         private void add(Bytes key, Bytes value) throws InvalidProtocolBufferException {
             if (key.equals(NEXT_STORE_ID)) {
                 nextStoreId = readU64(key, value);
@@ -284,6 +303,14 @@ public final class MetadataCodec {
                 } else {
                     steps.put(regionId, ScheduledStep.parseFrom(value.unsafeArray()));
                 }
+            } else if (startsWith(key, SPLIT) && value.isEmpty()) {
+                splits.remove(idIn(key));
+            } else if (startsWith(key, SPLIT) && value.size() > Long.BYTES) {
+                byte[] bytes = value.unsafeArray();
+                Bytes splitKey = Bytes.wrap(Arrays.copyOfRange(bytes, Long.BYTES, bytes.length));
+                splits.put(
+                        idIn(key),
+                        new AdmittedSplit(idIn(key), ByteBuffer.wrap(bytes).getLong(), splitKey));
             } else if (key.equals(LOST_STORES)
                     && !value.isEmpty()
                     && value.size() % Long.BYTES == 0) {

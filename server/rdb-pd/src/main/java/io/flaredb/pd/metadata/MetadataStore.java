@@ -32,6 +32,7 @@ public final class MetadataStore implements HighWaterMarkStore {
     public record Change(ClusterState next, List<RawEntry> records) {}
 
     private final MetadataLog log;
+    private final List<AdmittedSplit> inheritedSplits;
 
     /** Held while a change is decided and committed. */
     private final ReentrantLock writeLock = new ReentrantLock(true);
@@ -52,6 +53,7 @@ public final class MetadataStore implements HighWaterMarkStore {
      */
     public MetadataStore(MetadataLog log, MetadataCodec.StateBuilder committed) {
         this.log = log;
+        this.inheritedSplits = committed.admittedSplits();
         this.state = committed.build();
         this.policy = committed.policy();
         this.events = committed.events();
@@ -108,6 +110,11 @@ public final class MetadataStore implements HighWaterMarkStore {
         } finally {
             writeLock.unlock();
         }
+    }
+
+    /** Returns the splits that earlier leaders have admitted, oldest first. */
+    public List<AdmittedSplit> inheritedSplits() {
+        return inheritedSplits;
     }
 
     /** Returns the latest committed events without blocking. */

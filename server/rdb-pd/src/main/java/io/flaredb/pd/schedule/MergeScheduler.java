@@ -15,12 +15,20 @@ final class MergeScheduler {
     }
 
     void run() {
+        int lastPaired = -1;
         for (int i = 1; i < plan.regions.size(); i++) {
             RegionPlacement left = plan.regions.get(i - 1);
             RegionPlacement right = plan.regions.get(i);
-            if (!left.awaitsMerge && shouldMerge(left, right)) {
-                left.awaitsMerge = true;
-                right.awaitsMerge = true;
+            if (!shouldMerge(left, right)) {
+                continue;
+            }
+            // A region without a partner in this round gets one later, so balancing skips it too.
+            left.awaitsMerge = true;
+            right.awaitsMerge = true;
+            if (lastPaired != i - 1
+                    && left.view.load().isMeasured()
+                    && right.view.load().isMeasured()) {
+                lastPaired = i;
                 advance(left, right);
             }
         }
@@ -28,8 +36,6 @@ final class MergeScheduler {
 
     private boolean shouldMerge(RegionPlacement left, RegionPlacement right) {
         return right.view.mayJoinLeft()
-                && left.view.load().isMeasured()
-                && right.view.load().isMeasured()
                 && left.sizeBytes() < plan.cluster.regionMaxSizeBytes() / 2 - right.sizeBytes();
     }
 

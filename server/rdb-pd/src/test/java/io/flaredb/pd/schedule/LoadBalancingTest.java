@@ -64,6 +64,22 @@ class LoadBalancingTest {
         assertThat(regions).filteredOn(region -> region.leader() == 1).hasSize(3);
     }
 
+    @Test
+    void doesNotBalanceARegionThatWillBeMergedInALaterRound() {
+        for (int id = 0; id < 3; id++) {
+            regions.add(
+                    new RegionView(
+                            id,
+                            List.of(1L, 2L, 3L),
+                            id + 1,
+                            Set.of(),
+                            new RegionLoad(MIB, true, 0),
+                            true));
+        }
+
+        assertThat(plan(4)).containsExactly(new Step.Merge(SchedulerKind.MERGE, 0, 1));
+    }
+
     private void addRegion(int leader, long bytes, long rate) {
         regions.add(
                 new RegionView(
@@ -96,21 +112,22 @@ class LoadBalancingTest {
                         Math.max(0, CAPACITY - bytesOn(id) - foreignBytes.getOrDefault(id, 0L))));
     }
 
+    private List<Step> plan(int stores) {
+        return Schedulers.plan(
+                new ClusterView(
+                        LongStream.rangeClosed(1, stores).mapToObj(this::store).toList(),
+                        regions,
+                        List.of(),
+                        3,
+                        false,
+                        Set.of(),
+                        StepLimits.DEFAULT,
+                        1_024 * MIB));
+    }
+
     private void converge(int stores) {
         for (int round = 0; round < 50; round++) {
-            List<Step> steps =
-                    Schedulers.plan(
-                            new ClusterView(
-                                    LongStream.rangeClosed(1, stores)
-                                            .mapToObj(this::store)
-                                            .toList(),
-                                    regions,
-                                    List.of(),
-                                    3,
-                                    false,
-                                    Set.of(),
-                                    StepLimits.DEFAULT,
-                                    1_024 * MIB));
+            List<Step> steps = plan(stores);
             if (steps.isEmpty()) {
                 return;
             }
