@@ -11,6 +11,7 @@ import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
@@ -33,6 +34,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
@@ -78,10 +80,12 @@ public final class StoreServer implements AutoCloseable {
     private final TunnelService tunnels;
 
     private volatile boolean addressVerified;
-    private final long startedNanos = System.nanoTime();
+    private final long startedNanos;
+    private final TaskScheduler scheduler;
     private final boolean isNew;
     private volatile String loggedWait = ""; // a node calls join() repeatedly
-    private volatile @Nullable Thread backgroundJoin; // set if the store was ready before bootstrap
+    private volatile @Nullable ExecutorService
+            backgroundJoin; // set if the store was ready before bootstrap
 
     private StoreServer(
             Path dataDir,
@@ -92,6 +96,8 @@ public final class StoreServer implements AutoCloseable {
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
         this.options = options;
+        this.scheduler = options.environment().scheduler();
+        this.startedNanos = scheduler.nanoTime();
 
         this.onFatal =
                 failure -> {
@@ -103,7 +109,7 @@ public final class StoreServer implements AutoCloseable {
         try {
             checkpoints =
                     new CheckpointFile(
-                            options.environment().scheduler(),
+                            scheduler,
                             dataDir,
                             node.engine()::checkDirectoryNotReplaced,
                             options.environment().clock());
@@ -171,7 +177,7 @@ public final class StoreServer implements AutoCloseable {
                         () -> node.assignedIdentity().clusterId(), node.policy()::install));
         server.add(
                 new CheckpointService(
-                        options.environment().scheduler(),
+                        scheduler,
                         checkpoints,
                         node.policy(),
                         pd,
@@ -296,7 +302,7 @@ public final class StoreServer implements AutoCloseable {
      * @throws CancellationException if the thread is interrupted. The interrupt flag is cleared.
      */
     public void checkNotRejected(Duration timeout) {
-        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        long deadlineNanos = scheduler.nanoTime() + timeout.toNanos();
         do {
             try {
                 var _ = node.checkRegistration(pd, address().toString());
@@ -311,7 +317,7 @@ public final class StoreServer implements AutoCloseable {
                 throw new CancellationException(
                         "interrupted while waiting for the placement driver");
             }
-        } while (System.nanoTime() - deadlineNanos < 0);
+        } while (scheduler.nanoTime() - deadlineNanos < 0);
     }
 
     private static BindableService checkingTargetHost(
@@ -327,21 +333,20 @@ public final class StoreServer implements AutoCloseable {
     private void joinInBackground() {
         log.info(
                 "reporting ready without regions, so that the remaining initial stores can be started");
-        backgroundJoin =
-                Thread.ofPlatform()
-                        .daemon()
-                        .name("join")
-                        .start(() -> {
-                            try {
-                                join(null);
-                            } catch (RuntimeException | Error e) {
-                                if (e instanceof CancellationException || Thread.interrupted()) {
-                                    log.debug("stopped while waiting for bootstrap", e);
-                                } else {
-                                    onFatal.accept(e);
-                                }
-                            }
-                        });
+        ExecutorService thread = scheduler.newSerialExecutor("join");
+        backgroundJoin = thread;
+        thread.execute(() -> {
+            try {
+                join(null);
+            } catch (RuntimeException | Error e) {
+                if (e instanceof CancellationException || Thread.interrupted()) {
+                    log.debug("stopped while waiting for bootstrap", e);
+                } else {
+                    onFatal.accept(e);
+                }
+            }
+        });
+        thread.shutdown();
     }
 
     /**
@@ -351,7 +356,7 @@ public final class StoreServer implements AutoCloseable {
      * @return false if bootstrap still needs other stores after that time
      */
     private boolean join(@Nullable Duration bootstrapTimeout) {
-        long startNanos = System.nanoTime();
+        long startNanos = scheduler.nanoTime();
         long deadlineNanos = startNanos + options.joinTimeout().toNanos();
 
         while (true) {
@@ -366,7 +371,7 @@ public final class StoreServer implements AutoCloseable {
                     server.add(
                             checkingTargetHost(
                                     new StoreService(
-                                            options.environment().scheduler(),
+                                            scheduler,
                                             node.identity(),
                                             node.compactor(),
                                             node.recoverer(),
@@ -385,7 +390,7 @@ public final class StoreServer implements AutoCloseable {
                     return true;
                 }
                 if (bootstrapTimeout != null
-                        && System.nanoTime() - startNanos >= bootstrapTimeout.toNanos()) {
+                        && scheduler.nanoTime() - startNanos >= bootstrapTimeout.toNanos()) {
                     return false;
                 }
                 waitingFor =
@@ -393,12 +398,12 @@ public final class StoreServer implements AutoCloseable {
                                 + (missingStores == 1 ? " more store" : " more stores")
                                 + " to bootstrap the cluster";
                 // The join timeout applies only while PD is unavailable.
-                deadlineNanos = System.nanoTime() + options.joinTimeout().toNanos();
+                deadlineNanos = scheduler.nanoTime() + options.joinTimeout().toNanos();
             } catch (PdException e) {
                 if (!e.isRetryable()) {
                     throw e.isRejection() ? e.withPrefix("data directory " + dataDir) : e;
                 }
-                if (System.nanoTime() - deadlineNanos >= 0) {
+                if (scheduler.nanoTime() - deadlineNanos >= 0) {
                     throw e;
                 }
                 waitingFor = "the placement driver";
@@ -408,7 +413,7 @@ public final class StoreServer implements AutoCloseable {
                     options.pdCandidate() && node.assignedIdentity().clusterId() == 0
                             ? waitingFor + "; a new cluster needs 'flaredb init'"
                             : waitingFor);
-            boolean shouldLog = System.nanoTime() - startNanos >= LOG_WAIT_AFTER_NANOS;
+            boolean shouldLog = scheduler.nanoTime() - startNanos >= LOG_WAIT_AFTER_NANOS;
             if (shouldLog) {
                 logWait(waitingFor, detail);
             }
@@ -429,7 +434,7 @@ public final class StoreServer implements AutoCloseable {
         boolean isExpected =
                 problem.isEmpty()
                         || (isNew && options.pdCandidate())
-                        || System.nanoTime() - startedNanos < WARN_WAIT_AFTER_NANOS;
+                        || scheduler.nanoTime() - startedNanos < WARN_WAIT_AFTER_NANOS;
         Level level = isExpected ? Level.INFO : Level.WARN;
         if (!loggedWait.equals(level + waitingFor)) {
             loggedWait = level + waitingFor;
@@ -439,9 +444,9 @@ public final class StoreServer implements AutoCloseable {
 
     /** Returns false if the store has failed or the thread was interrupted before it was ready. */
     private boolean awaitReadiness() {
-        ReadinessCheck check = new ReadinessCheck(node, pd, grace(options), System::nanoTime);
+        ReadinessCheck check = new ReadinessCheck(node, pd, grace(options), scheduler::nanoTime);
         Level level = Level.INFO; // catching up normally takes a few seconds
-        long nextLogNanos = System.nanoTime() + LOG_WAIT_AFTER_NANOS;
+        long nextLogNanos = scheduler.nanoTime() + LOG_WAIT_AFTER_NANOS;
         while (!failed.get() && !Thread.currentThread().isInterrupted()) {
             boolean isReady = check.isReady();
             node.setCatchingUp(!isReady);
@@ -449,10 +454,10 @@ public final class StoreServer implements AutoCloseable {
                 return true;
             }
             server.setWaitingFor(check.describePending());
-            if (System.nanoTime() - nextLogNanos >= 0) {
+            if (scheduler.nanoTime() - nextLogNanos >= 0) {
                 log.atLevel(level).log("not ready yet: waiting for {}", check.describePending());
                 level = Level.WARN;
-                nextLogNanos = System.nanoTime() + LOG_WAIT_INTERVAL_NANOS;
+                nextLogNanos = scheduler.nanoTime() + LOG_WAIT_INTERVAL_NANOS;
             }
             LockSupport.parkNanos(READY_CHECK_NANOS);
         }
@@ -537,10 +542,10 @@ public final class StoreServer implements AutoCloseable {
      * @param finishOtherServices ends their streams and requests once no new calls are accepted
      */
     public void close(Runnable finishOtherServices) {
-        Thread joining = backgroundJoin;
+        ExecutorService joining = backgroundJoin;
         if (joining != null) {
-            joining.interrupt();
-            Uninterruptibles.joinUninterruptibly(joining);
+            joining.shutdownNow();
+            Uninterruptibles.awaitTerminationUninterruptibly(joining);
         }
         peers.close();
         proxy.close(); // first, because forwarded requests may be addressed to this store

@@ -11,6 +11,8 @@ import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.ArchConfiguration;
+import com.tngtech.archunit.base.DescribedPredicate;
+import com.tngtech.archunit.core.domain.AccessTarget;
 import com.tngtech.archunit.core.domain.Dependency;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
@@ -27,6 +29,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.junit.jupiter.api.BeforeAll;
@@ -170,6 +173,83 @@ class ArchitectureTest {
                 .dependOnClassesThat()
                 .haveNameMatching(".*(Random|Clock|InstantSource).*")
                 .check(product);
+    }
+
+    /**
+     * A store gets these from its {@code TaskScheduler}, so that a simulation can repeat a run. The
+     * exceptions do not affect the simulation, and their list must only shrink.
+     */
+    @Test
+    void serverCreatesNoThreadsAndReadsNoSystemClock() {
+        String forbidden =
+                String.join(
+                        "|",
+                        "java.lang.System.(nanoTime|currentTimeMillis)",
+                        "java.lang.Thread.(<init>|of.*|startVirtualThread)",
+                        "java.time.*[.](now|system.*)",
+                        "java.util.concurrent.(Executors|ForkJoinPool|ThreadLocalRandom)[.].*",
+                        "java.*(ThreadPoolExecutor|Random).<init>",
+                        "java.*[.](random|randomUUID|orTimeout|completeOnTimeout|delayedExecutor)",
+                        ".*[.]Timer.<init>",
+                        ".*[.]Stopwatch[.].*",
+                        ".*[.]Futures.(poll|commonPool)",
+                        ".*[.](TaskScheduler|TimeSource).SYSTEM");
+
+        assertThat(
+                        serverClassesThatUse(target ->
+                                nameOf(target).matches(forbidden)
+                                        || (target.getName().endsWith("Async")
+                                                && !target.getFullName().endsWith("Executor)"))))
+                .containsExactlyInAnyOrder(
+                        // Read snapshots.
+                        "SnapshotCoordinator",
+                        "SnapshotProtocol",
+                        "WriteHold",
+                        // Watches and forwarding.
+                        "RangeIndex",
+                        "StreamScheduler",
+                        "WatchDispatcher",
+                        "WatchLoop",
+                        "KvProxy",
+                        "WatchProxy",
+                        // Admission, sampling and the timeouts of single requests.
+                        "AdmissionControl",
+                        "ExtensionOperations",
+                        "LatencySampler",
+                        "LeaseMonitor",
+                        "ReservationHandler",
+                        "StoreCompactor",
+                        "WriteThrottle");
+    }
+
+    @Test
+    void controlLoopNeverWaits() {
+        String blocking =
+                ".*Future.(get|join)|.*[.](LockSupport|Uninterruptibles|Semaphore|CountDownLatch)[.].*";
+        noClasses()
+                .that()
+                .resideInAnyPackage(
+                        ROOT + "server.control", ROOT + "server.change", ROOT + "server.region")
+                .should()
+                .accessTargetWhere(
+                        DescribedPredicate.describe(
+                                "it blocks",
+                                access -> nameOf(access.getTarget()).matches(blocking)))
+                .check(product);
+    }
+
+    private Set<String> serverClassesThatUse(Predicate<AccessTarget> forbidden) {
+        return product.stream()
+                .filter(type -> moduleOf(type).equals("server"))
+                .filter(type ->
+                        type.getAccessesFromSelf().stream()
+                                .anyMatch(access -> forbidden.test(access.getTarget())))
+                .map(type -> type.getName().replaceAll(".*[.]|[$].*", ""))
+                .collect(toSet());
+    }
+
+    private static String nameOf(AccessTarget target) {
+        return target.getOwner().getName() + "." + target.getName();
     }
 
     /** The embedded store has to use the request path, like any other transport. */

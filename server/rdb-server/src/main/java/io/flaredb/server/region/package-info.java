@@ -1,9 +1,8 @@
 /**
- * The region peers on this store: their lifecycle, request routing, proposal and ReadIndex
- * batching, and configuration changes.
+ * The region peers on this store: their lifecycle, request routing, and proposal and ReadIndex
+ * batching.
  *
  * <p>The public classes are thread-safe. Proposals and ReadIndex requests never block.
- * Configuration changes block the calling thread until they finish.
  */
 @NullMarked
 package io.flaredb.server.region;

@@ -13,7 +13,6 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
-import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import java.nio.file.Path;
@@ -115,17 +114,5 @@ class PeerReplacementTest {
         Set<Long> last = Set.of(1L, 2L, NEW);
         await().atMost(TestStores.DEADLINE).until(() -> voters.contains(last));
         assertThat(voters.stream().distinct()).containsExactly(Set.of(1L, 2L, LOST, NEW), last);
-    }
-
-    @Test
-    void nextLeaderCompletesInterruptedReplacement() {
-        retryOnLeader(leader -> resultOf(changes(leader).addPeer(leader, NEW)));
-        Peer added = RegionDescriptors.peerOn(stores.leader().descriptor(), NEW);
-        retryOnLeader(leader -> resultOf(changes(leader).transferLeader(leader, NEW)));
-
-        replace();
-
-        assertThat(storesOf(stores.leader().descriptor())).containsExactlyInAnyOrder(1L, 2L, NEW);
-        assertThat(stores.leader().descriptor().getPeersList()).contains(added);
     }
 }

@@ -8,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.MergeSource;
@@ -22,15 +21,12 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRecovery;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.TestStores;
-import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
-import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.meta.MergePhase;
-import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -259,63 +255,6 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         assertConverges(LEFT);
     }
 
-    @Test
-    void mergesRaceWithLeadershipTransfers() {
-        for (int round = 0; round < 12; round++) {
-            long child = split();
-            RegionPeer moving = leader(round % 2 == 0 ? LEFT : child);
-            ControlLoop loop = nodeOf(moving).controlLoop();
-            var transfer =
-                    loop.submit(() ->
-                                    loop.until(
-                                            Duration.ofSeconds(5),
-                                            () -> moving.mergePhase() != MergePhase.NONE))
-                            .thenRun(() -> moving.group().transferLeadership());
-            await().atMost(DEADLINE)
-                    .ignoreException(ChangeFailedException.class)
-                    .until(() ->
-                            onLeader(
-                                    LEFT,
-                                    leader ->
-                                            leader.range().equals(KeyRange.ALL)
-                                                    || resultOf(
-                                                                    nodeOf(leader)
-                                                                            .rangeChanges()
-                                                                            .merge(leader, child))
-                                                            .getEndKey()
-                                                            .isEmpty()));
-            transfer.join();
-            assertConverges(LEFT);
-        }
-    }
-
-    @Test
-    void mergeCommitsAfterItsFrozenSourceHasChangedLeader() {
-        long child = split();
-        MergeSource attempt = freeze(child);
-
-        leader(child).group().transferLeadership().join();
-        commit(attempt);
-
-        assertConverges(LEFT);
-    }
-
-    @Test
-    void mergeAbortsAfterBothRegionsHaveChangedLeader() {
-        long child = split();
-        MergeSource attempt = freeze(child);
-        RegionPeer coordinator = leader(LEFT);
-
-        leader(child).group().transferLeadership().join();
-        coordinator.group().transferLeadership().join();
-
-        assertThatThrownBy(() -> coordinator.propose(new Merge(Step.COMMIT, attempt)).join())
-                .hasCauseInstanceOf(RegionException.class);
-        unlock.complete(true);
-        put(child, "y");
-        assertConverges(LEFT, child);
-    }
-
     /** Starts to add a replica on store 4, and holds its snapshot. */
     private CompletableFuture<Region> beginAddingReplica() {
         compactLogs();
@@ -356,31 +295,6 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         }
 
         assertConverges(LEFT, child);
-    }
-
-    @Test
-    void splitRacesWithAddingAndRemovingAReplica() {
-        start(4);
-        var move =
-                CompletableFuture.runAsync(() -> {
-                    onLeader(
-                            LEFT,
-                            leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 4)));
-                    onLeader(
-                            LEFT,
-                            leader ->
-                                    resultOf(
-                                            nodeOf(leader)
-                                                    .confChanges()
-                                                    .removePeer(leader, 3, true)));
-                });
-        eventually(() -> replica(4, LEFT).isPresent());
-        long child = split();
-        move.join();
-        for (long store : up) {
-            boolean isMember = RegionDescriptors.peerOn(leader(child).descriptor(), store) != null;
-            eventually(() -> has(store, "x") == isMember && has(store, "k") == (store != 3));
-        }
     }
 
     /** Returns the plan that makes store 3 the only replica of a region. */

@@ -12,9 +12,10 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
-import java.util.EnumSet;
+import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -34,37 +35,51 @@ final class FaultInjector {
         PD_FAILOVER_IN_COMMIT,
         ELECTION,
         LAGGING_REPLICA,
-        LOG_COMPACTION
+        SLOW_THREAD,
+        /** A replica receives nothing until the others have compacted their logs. */
+        MISSED_ENTRIES
     }
 
-    /** These are reached by every write. */
-    private static final Set<FailPoint> FREQUENT =
-            EnumSet.range(FailPoint.LOG_APPENDING, FailPoint.TRANSACTION_FINISHED);
+    private static final List<String> THREADS =
+            List.of("control", "replica-lifecycle", "heartbeats", "proposals", "lock-waits");
+
+    /** A crash costs as much real time as several seconds of simulation. */
+    private static final int MAX_CRASHES = 6;
 
     private final SimulatedCluster cluster;
     private final World world;
     private final List<Kind> kinds = new ArrayList<>();
-    private final Set<FailPoint> failPoints = EnumSet.noneOf(FailPoint.class);
+    private final Map<FailPoint, Long> hitsUntilCrash = new EnumMap<>(FailPoint.class);
+    private final Map<String, Boolean> targetedStates = new HashMap<>();
     private final long intervalNanos;
     private final long maxDurationNanos;
-    private final double transitionProbability;
+    private final double targetedShare;
+    private int crashes;
     private boolean active;
 
     FaultInjector(SimulatedCluster cluster) {
         this.cluster = cluster;
         this.world = cluster.world;
         this.intervalNanos = world.between(SECOND, 8 * SECOND);
-        this.maxDurationNanos = world.between(3 * SECOND, 25 * SECOND);
-        this.transitionProbability = world.between(5, 100) / 1_000.0;
+        this.maxDurationNanos = world.between(2 * SECOND, 40 * SECOND);
+        this.targetedShare = world.between(5, 40) / 100.0;
         while (kinds.isEmpty()) {
-            Stream.of(Kind.values()).filter(_ -> world.chance(0.6)).forEach(kinds::add);
+            Stream.of(Kind.values()).filter(_ -> world.chance(0.5)).forEach(kinds::add);
         }
-        Stream.of(FailPoint.values()).filter(_ -> world.chance(0.12)).forEach(failPoints::add);
+        Stream.of(FailPoint.values())
+                .filter(_ -> world.chance(0.08))
+                .forEach(point ->
+                        hitsUntilCrash.put(
+                                point, world.between(1, isInEveryWrite(point) ? 5_000 : 20)));
+    }
+
+    private static boolean isInEveryWrite(FailPoint point) {
+        return point.compareTo(FailPoint.TRANSACTION_FINISHED) <= 0;
     }
 
     void start() {
         active = true;
-        world.trace("faults", "enabled: " + kinds + ", crashes at " + failPoints);
+        world.trace("faults", "enabled: " + kinds + ", crashes at " + hitsUntilCrash);
         world.setStallProbability(world.between(1, 100) / 20_000.0);
         cluster.network.setFaultProbability(world.between(1, 100) / 2_000.0);
         cluster.observe(this::onTransition);
@@ -88,9 +103,13 @@ final class FaultInjector {
     }
 
     private void onTransition(SimulatedStore store, Procedure.Transition transition) {
-        if (active && world.chance(transitionProbability)) {
+        String state = transition.procedure() + " " + transition.state();
+        // A state that repeats often must not keep the cluster down.
+        if (active
+                && targetedStates.computeIfAbsent(state, _ -> world.chance(targetedShare))
+                && world.chance(15.0 / (20 + world.counts().getOrDefault(state, 0L)))) {
             world.after(
-                    world.random().nextLong(3 * MILLISECOND),
+                    world.between(MILLISECOND / 100, 5 * MILLISECOND),
                     () ->
                             inject(
                                     world.chance(0.4) ? store : world.pick(cluster.stores),
@@ -100,8 +119,8 @@ final class FaultInjector {
 
     void onFailPoint(FailPoint point) {
         if (active
-                && failPoints.contains(point)
-                && world.chance(FREQUENT.contains(point) ? 0.001 : 0.05)) {
+                && hitsUntilCrash.containsKey(point)
+                && hitsUntilCrash.merge(point, -1L, Long::sum) == 0) {
             for (SimulatedStore store : cluster.stores) {
                 if (store.process().isRunning()) {
                     world.reached("fault CRASH_AT_FAIL_POINT");
@@ -118,10 +137,11 @@ final class FaultInjector {
     }
 
     private void inject(SimulatedStore store, @Nullable RegionId preferred) {
-        if (store.replicas().isEmpty()) {
+        Kind kind = world.pick(kinds);
+        if (store.replicas().isEmpty() || (kind == Kind.CRASH && ++crashes > MAX_CRASHES)) {
             return;
         }
-        Kind kind = world.pick(kinds);
+        String thread = world.pick(THREADS);
         SimulatedProcess process = store.process();
         long nanos = durationNanos();
         RegionPeer replica =
@@ -145,8 +165,8 @@ final class FaultInjector {
                                     " of " + process.host() + duration;
                             case PD_FAILOVER, PD_FAILOVER_IN_COMMIT -> "";
                             case ELECTION -> target;
-                            case LAGGING_REPLICA -> target + duration;
-                            case LOG_COMPACTION -> " of region " + replica.id();
+                            case LAGGING_REPLICA, MISSED_ENTRIES -> target + duration;
+                            case SLOW_THREAD -> " " + thread + " of " + process.host() + duration;
                         });
         switch (kind) {
             case CRASH -> store.crash(nanos);
@@ -168,7 +188,11 @@ final class FaultInjector {
                             .ifPresent(group -> process.execute(group::forceElection));
             case LAGGING_REPLICA ->
                     SimulatedCluster.groupOf(replica).ifPresent(group -> group.stallApply(nanos));
-            case LOG_COMPACTION -> compact(replica.id());
+            case SLOW_THREAD -> process.stall(thread, nanos);
+            case MISSED_ENTRIES -> {
+                SimulatedCluster.groupOf(replica).ifPresent(group -> group.disconnect(nanos));
+                world.after(nanos - 50 * MILLISECOND, () -> compact(replica.id()));
+            }
         }
     }
 

@@ -23,11 +23,11 @@ import java.util.stream.Stream;
 
 /** Issues random administrative commands, which race with each other and with the schedulers. */
 final class SimulatedOperator {
-    private static final int MAX_REGIONS = 6;
 
     private final SimulatedCluster cluster;
     private final World world;
     private final List<Consumer<RegionPeer>> commands = new ArrayList<>();
+    private final int maxRegions;
     private boolean stopped;
 
     SimulatedOperator(SimulatedCluster cluster) {
@@ -35,10 +35,10 @@ final class SimulatedOperator {
         this.world = cluster.world;
         add(this::split, 3, 8);
         add(this::merge, 2, 8);
-        add(this::changePeers, 0, 4);
+        add(this::changePeers, 0, 8);
         add(this::transferLeader, 0, 2);
         add(_ -> toggleDecommission(), 0, 1);
-        add(_ -> toggleProtection(), 0, 2);
+        this.maxRegions = world.random().nextInt(2, 7);
     }
 
     private void add(Consumer<RegionPeer> command, int minWeight, int maxWeight) {
@@ -54,7 +54,7 @@ final class SimulatedOperator {
         } else if (!cluster.leaders().isEmpty()) {
             world.pick(commands).accept(world.pick(cluster.leaders()));
         }
-        world.after(stopped ? SECOND : world.between(20 * MILLISECOND, 2 * SECOND), this::start);
+        world.after(stopped ? SECOND : world.between(10 * MILLISECOND, 2 * SECOND), this::start);
     }
 
     void stop() {
@@ -72,10 +72,15 @@ final class SimulatedOperator {
                         .map(Bytes::utf8)
                         .filter(leader.range()::contains)
                         .toList();
-        if (!keys.isEmpty() && cluster.pd.state().regions().size() < MAX_REGIONS) {
+        if (!keys.isEmpty() && cluster.pd.state().regions().size() < maxRegions) {
             Bytes key = world.pick(keys);
             trace("split region " + leader.id() + " at " + key);
             nodeOf(leader).rangeChanges().split(leader, key, world.chance(0.8));
+            if (world.chance(0.15)) {
+                world.after(
+                        world.between(MILLISECOND, 3 * SECOND),
+                        () -> toggleProtection(ByteString.copyFrom(key.unsafeArray(), 0, 1)));
+            }
         }
     }
 
@@ -117,8 +122,7 @@ final class SimulatedOperator {
                         : pd -> pd.scheduling().cancelDecommission(store.id()));
     }
 
-    private void toggleProtection() {
-        ByteString prefix = ByteString.copyFromUtf8(world.pick(SimulatedWorkload.LETTERS));
+    private void toggleProtection(ByteString prefix) {
         var request = SetRegionSettingRequest.newBuilder();
         boolean isProtected = protectedPrefixes().contains(prefix);
         trace((isProtected ? "unprotect" : "protect") + " prefix " + prefix.toStringUtf8());

@@ -70,7 +70,8 @@ final class SimulationRun {
         SimulatedOperator operator = new SimulatedOperator(cluster);
         world.run(SECOND); // the stores register in the order of their IDs
         // Some seeds leave the regions idle, so that no client write hides a missing event.
-        workloads.forEach(workload -> workload.start(world.random().nextInt(5)));
+        int maxClients = world.random().nextInt(1, 6);
+        workloads.forEach(workload -> workload.start(world.random().nextInt(maxClients + 1)));
         operator.start();
         faults.start();
         world.run(FAULT_SECONDS * SECOND);

@@ -48,7 +48,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     final DurableLog log;
     final Applier<R> applier;
     final SnapshotTransfer snapshots;
-    @Nullable Leadership leadership;
+    @Nullable SimulatedLeader leadership;
     long commitIndex;
 
     private final RegionId region;
@@ -58,6 +58,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     private @Nullable RaftPeer leader;
     private @Nullable Ballot ballot;
     private long electionNanos;
+    private long disconnectedUntilNanos;
 
     SimulatedGroup(
             SimulatedHost host,
@@ -104,6 +105,15 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     /** Makes this replica lag. */
     public void stallApply(long nanos) {
         applier.thread.stall(nanos);
+    }
+
+    /** Drops the Raft messages to this replica, but not to the rest of its store. */
+    public void disconnect(long nanos) {
+        disconnectedUntilNanos = process.nanoTime() + nanos;
+    }
+
+    boolean isConnected() {
+        return running && process.nanoTime() >= disconnectedUntilNanos;
     }
 
     /** Starts an election although the leader may be healthy. */
@@ -208,7 +218,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         process.world().reached("leader elected");
         ballot = null;
         leader = self;
-        leadership = new Leadership(this);
+        leadership = new SimulatedLeader(this);
         leadership.append(log.voters(), new byte[0]);
     }
 
@@ -234,7 +244,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         }
     }
 
-    void onAppend(Leadership.Append request) {
+    void onAppend(SimulatedLeader.Append request) {
         observeTerm(request.term());
         if (request.term() < log.term()) {
             respond(request, false, 0);
@@ -270,7 +280,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         }
     }
 
-    private void respond(Leadership.Append request, boolean accepted, long index) {
+    private void respond(SimulatedLeader.Append request, boolean accepted, long index) {
         long term = log.term();
         send(
                 request.leader(),
@@ -289,7 +299,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         }
     }
 
-    private Leadership lead() {
+    private SimulatedLeader lead() {
         if (!running) {
             throw new ClosedException("the replica is not running");
         }

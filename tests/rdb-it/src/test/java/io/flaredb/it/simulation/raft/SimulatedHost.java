@@ -81,7 +81,7 @@ public final class SimulatedHost implements RaftHost {
 
     private void deliver(RegionId region, RaftPeer to, Consumer<SimulatedGroup<?>> message) {
         SimulatedGroup<?> group = groups.get(region);
-        if (group != null && group.self().equals(to) && group.isRunning()) {
+        if (group != null && group.self().equals(to) && group.isConnected()) {
             message.accept(group);
         }
     }

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The state of a leader during one term: replication, reads, configuration changes and transfers.
  */
-final class Leadership {
+final class SimulatedLeader {
     private static final int MAX_ENTRIES = 32;
 
     /**
@@ -60,7 +60,7 @@ final class Leadership {
     private boolean successorNotified;
     long sinceNanos;
 
-    Leadership(SimulatedGroup<?> group) {
+    SimulatedLeader(SimulatedGroup<?> group) {
         this.group = group;
         this.log = group.log;
         this.world = group.process.world();
@@ -144,6 +144,9 @@ final class Leadership {
 
     /** The index is the last one that matches, or after a rejection the last one that may. */
     void onResponse(RaftPeer peer, Append request, boolean accepted, long index) {
+        if (!peer.equals(joining) && !log.voters().all().contains(peer)) {
+            return; // SOFAJRaft has stopped its replicator
+        }
         Progress progress = progressOf(peer);
         progress.respondedNanos = world.nowNanos();
         progress.confirmedSequence = Math.max(progress.confirmedSequence, request.sequence());

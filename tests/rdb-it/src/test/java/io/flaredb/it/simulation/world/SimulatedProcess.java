@@ -1,6 +1,9 @@
 package io.flaredb.it.simulation.world;
 
 import io.flaredb.rpc.TaskScheduler;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -14,6 +17,7 @@ import java.util.random.RandomGenerator;
 public final class SimulatedProcess implements TaskScheduler, Executor {
     private final World world;
     private final String host;
+    private final Map<String, SimulatedThread> threads = new HashMap<>();
     private long pausedUntilNanos;
     private boolean alive = true;
 
@@ -46,6 +50,10 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     public void pause(long nanos) {
         pausedUntilNanos = world.nowNanos() + nanos;
+    }
+
+    public void stall(String thread, long nanos) {
+        Objects.requireNonNull(threads.get(thread), thread).stall(nanos);
     }
 
     public void trace(String text) {
@@ -84,7 +92,9 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public SimulatedThread newSerialExecutor(String name) {
-        return new SimulatedThread(this);
+        SimulatedThread thread = new SimulatedThread(this);
+        threads.put(name, thread);
+        return thread;
     }
 
     @Override

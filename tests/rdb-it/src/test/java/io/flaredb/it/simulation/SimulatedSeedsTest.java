@@ -1,0 +1,61 @@
+package io.flaredb.it.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.it.simulation.world.World;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs the first seeds of the simulation. */
+class SimulatedSeedsTest {
+    private static final int MIN_SEEDS = 4;
+    private static final int MAX_SEEDS = 40;
+
+    /** A change of the code changes the schedules, so the coverage decides the number of seeds. */
+    @Test
+    void keepsTheInvariantsAndReachesTheRequiredStates() {
+        Coverage coverage = new Coverage();
+        for (int seed = 1; seed <= MIN_SEEDS || !coverage.missing().isEmpty(); seed++) {
+            assertThat(seed)
+                    .as("never reached: %s", coverage.missing())
+                    .isLessThanOrEqualTo(MAX_SEEDS);
+            System.out.println("seed " + seed);
+            World run = SimulationRun.execute(seed);
+            assertThat(run.violation()).as("scripts/simulate.sh --seed %d", seed).isNull();
+            coverage.add(run);
+        }
+        System.out.println(coverage + "\n" + coverage.summary());
+    }
+
+    @Test
+    @Tag("ci")
+    void anotherJvmPrintsTheSameTrace(@TempDir Path directory) throws Exception {
+        Path output = directory.resolve("trace");
+        Process other =
+                new ProcessBuilder(
+                                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                                "-XX:TieredStopAtLevel=1",
+                                "-cp",
+                                System.getProperty("java.class.path"),
+                                Simulate.class.getName(),
+                                "1")
+                        .redirectOutput(output.toFile())
+                        .redirectError(ProcessBuilder.Redirect.DISCARD)
+                        .start();
+        try {
+            List<String> trace = SimulationRun.execute(1).trace();
+            assertThat(other.waitFor(5, TimeUnit.MINUTES)).isTrue();
+            List<String> printed = Files.readAllLines(output);
+            for (int i = 0; i < trace.size(); i++) {
+                assertThat(printed.get(i)).as("line %d", i + 1).isEqualTo(trace.get(i));
+            }
+        } finally {
+            other.destroyForcibly();
+        }
+    }
+}
