@@ -42,7 +42,7 @@ class InboundMemoryLimiterTest {
 
     private final GatedService slow = new GatedService();
     private final AtomicInteger received = new AtomicInteger();
-    private volatile Duration maxWait;
+    private volatile Duration maxWait = Duration.ZERO;
     private RpcServer server;
     private ManagedChannel client;
 

@@ -25,7 +25,7 @@ final class RangeChangeScript {
     private final SeededChooser choose;
     private final SimulationTrace trace;
     private final List<StaleStep> staleSteps = new ArrayList<>();
-    private long lastRegionId = SimulatedStore.FIRST_REGION.value();
+    private long lastRegionId = ScriptedStore.FIRST_REGION.value();
 
     RangeChangeScript(ReplicatedRegions cluster, SeededChooser choose, SimulationTrace trace) {
         this.cluster = cluster;
@@ -61,7 +61,7 @@ final class RangeChangeScript {
 
     /** Proposes the next step if a randomly chosen region is the target of a merge. */
     void advanceMerge() {
-        SimulatedStore leader = cluster.leader();
+        ScriptedStore leader = cluster.leader();
         RegionId target = choose.oneOf(cluster.regions());
         MergeSource attempt = leader.mergeSource(target);
         if (attempt.equals(MergeSource.NONE)) {

@@ -31,10 +31,10 @@ final class ReplicatedRegions implements AutoCloseable {
 
     private final SeededChooser choose;
     private final SimulationTrace trace;
-    private final List<SimulatedStore> stores;
+    private final List<ScriptedStore> stores;
     private final Map<RegionId, List<LoggedEntry>> logs = new HashMap<>();
     private final Map<RegionId, Long> regionMillis = new TreeMap<>();
-    private SimulatedStore leader;
+    private ScriptedStore leader;
     private long nowMillis = 1;
 
     ReplicatedRegions(Path directory, SeededChooser choose, SimulationTrace trace) {
@@ -42,14 +42,14 @@ final class ReplicatedRegions implements AutoCloseable {
         this.trace = trace;
         stores =
                 IntStream.rangeClosed(1, 3)
-                        .mapToObj(id -> new SimulatedStore(directory.resolve("store-" + id)))
+                        .mapToObj(id -> new ScriptedStore(directory.resolve("store-" + id)))
                         .toList();
         leader = stores.getFirst();
-        logs.put(SimulatedStore.FIRST_REGION, new ArrayList<>());
-        regionMillis.put(SimulatedStore.FIRST_REGION, nowMillis);
+        logs.put(ScriptedStore.FIRST_REGION, new ArrayList<>());
+        regionMillis.put(ScriptedStore.FIRST_REGION, nowMillis);
     }
 
-    SimulatedStore leader() {
+    ScriptedStore leader() {
         return leader;
     }
 
@@ -115,11 +115,11 @@ final class ReplicatedRegions implements AutoCloseable {
 
     /** Applies some of the entries that one replica lacks. */
     void replicate() {
-        SimulatedStore store = choose.oneOf(stores);
+        ScriptedStore store = choose.oneOf(stores);
         apply(store, choose.oneOf(store.regions()), 1 + choose.below(40));
     }
 
-    private void apply(SimulatedStore store, RegionId region, int maxEntries) {
+    private void apply(ScriptedStore store, RegionId region, int maxEntries) {
         int applied = (int) store.engine().appliedIndex(region);
         List<LoggedEntry> missing = log(region).stream().skip(applied).limit(maxEntries).toList();
         if (missing.isEmpty() || store.phase(region) == MergePhase.MERGED) {
@@ -143,7 +143,7 @@ final class ReplicatedRegions implements AutoCloseable {
         }
     }
 
-    private static void checkReplica(SimulatedStore store, RegionId region, long checksum) {
+    private static void checkReplica(ScriptedStore store, RegionId region, long checksum) {
         assertThat(store.checksum(region))
                 .as("checksum of region %s on %s", region, store)
                 .isEqualTo(checksum);
@@ -153,8 +153,7 @@ final class ReplicatedRegions implements AutoCloseable {
     }
 
     void installSnapshot() {
-        SimulatedStore store =
-                choose.oneOf(stores.stream().filter(each -> each != leader).toList());
+        ScriptedStore store = choose.oneOf(stores.stream().filter(each -> each != leader).toList());
         List<RegionId> outdated =
                 regions().stream()
                         .filter(region -> store.epoch(region) < leader.epoch(region))
@@ -169,7 +168,7 @@ final class ReplicatedRegions implements AutoCloseable {
         }
     }
 
-    private void installSnapshot(SimulatedStore store, RegionId region) {
+    private void installSnapshot(ScriptedStore store, RegionId region) {
         trace.add("%s installs a snapshot of region %s".formatted(store, region));
         int replicas = store.regions().size();
         store.installSnapshot(region, leader);
@@ -181,7 +180,7 @@ final class ReplicatedRegions implements AutoCloseable {
 
     /** Crashes a store. The leader replays its logs immediately, and a follower does so later. */
     void crash() {
-        SimulatedStore store = choose.oneOf(stores);
+        ScriptedStore store = choose.oneOf(stores);
         trace.add(store + " crashes");
         trace.countIf(store.crash(), RareState.CRASH_LOST_ENTRIES);
         if (store == leader) {
@@ -190,7 +189,7 @@ final class ReplicatedRegions implements AutoCloseable {
     }
 
     void changeLeader() {
-        SimulatedStore next = choose.oneOf(stores);
+        ScriptedStore next = choose.oneOf(stores);
         catchUp(next);
         leader = next;
         trace.add(leader + " leads");
@@ -199,7 +198,7 @@ final class ReplicatedRegions implements AutoCloseable {
     /** Makes both regions durable on every store, which a merge requires before its commit. */
     void flushForMerge(RegionId target, RegionId source) {
         List<RegionId> both = List.of(target, source);
-        for (SimulatedStore store : stores) {
+        for (ScriptedStore store : stores) {
             if (!store.regions().containsAll(both)) {
                 catchUp(store);
             }
@@ -208,7 +207,7 @@ final class ReplicatedRegions implements AutoCloseable {
         }
     }
 
-    private void applyAll(SimulatedStore store) {
+    private void applyAll(ScriptedStore store) {
         List<RegionId> known;
         do {
             known = store.regions();
@@ -216,7 +215,7 @@ final class ReplicatedRegions implements AutoCloseable {
         } while (!store.regions().equals(known));
     }
 
-    private void catchUp(SimulatedStore store) {
+    private void catchUp(ScriptedStore store) {
         applyAll(store);
         store.destroyMergedSources(regions());
         for (RegionId region : regions()) {
@@ -233,6 +232,6 @@ final class ReplicatedRegions implements AutoCloseable {
 
     @Override
     public void close() {
-        stores.forEach(SimulatedStore::close);
+        stores.forEach(ScriptedStore::close);
     }
 }

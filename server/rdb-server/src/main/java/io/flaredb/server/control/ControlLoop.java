@@ -130,6 +130,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
      * @return its outcome, or a {@link ChangeFailedException} if the loop closes first. Dependent
      *     stages must not block.
      */
+    @SuppressWarnings("CollectionUndefinedEquality") // futures are compared by identity
     public <T extends @Nullable Object> CompletableFuture<T> submit(
             Supplier<CompletableFuture<T>> operation) {
         CompletableFuture<T> result = new CompletableFuture<>();

@@ -3,6 +3,7 @@ package io.flaredb.it.simulation;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import com.google.common.collect.Sets;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.world.SimulatedProcess;
@@ -13,9 +14,12 @@ import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
 import java.util.EnumMap;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -43,6 +47,14 @@ final class FaultInjector {
     private static final List<String> THREADS =
             List.of("control", "replica-lifecycle", "heartbeats", "proposals", "lock-waits");
 
+    /** No lock is held at these points. */
+    private static final Set<FailPoint> PREEMPTIBLE =
+            Sets.difference(
+                    Sets.union(
+                            EnumSet.range(FailPoint.INSTALL_FETCHED, FailPoint.SPLIT_FLUSHED),
+                            EnumSet.range(FailPoint.DESTROY_MARKED, FailPoint.DESTROYED)),
+                    Set.of(FailPoint.INSTALL_HALF_INGESTED));
+
     /** A crash costs as much real time as several seconds of simulation. */
     private static final int MAX_CRASHES = 6;
 
@@ -54,7 +66,9 @@ final class FaultInjector {
     private final long intervalNanos;
     private final long maxDurationNanos;
     private final double targetedShare;
+    private final double preemptionProbability;
     private int crashes;
+    private boolean preempting;
     private boolean active;
 
     FaultInjector(SimulatedCluster cluster) {
@@ -62,6 +76,7 @@ final class FaultInjector {
         this.world = cluster.world;
         this.intervalNanos = world.between(SECOND, 8 * SECOND);
         this.maxDurationNanos = world.between(2 * SECOND, 40 * SECOND);
+        this.preemptionProbability = world.between(1, 40) / 200.0;
         this.targetedShare = world.between(5, 40) / 100.0;
         while (kinds.isEmpty()) {
             Stream.of(Kind.values()).filter(_ -> world.chance(0.5)).forEach(kinds::add);
@@ -118,17 +133,45 @@ final class FaultInjector {
     }
 
     void onFailPoint(FailPoint point) {
-        if (active
-                && hitsUntilCrash.containsKey(point)
-                && hitsUntilCrash.merge(point, -1L, Long::sum) == 0) {
-            for (SimulatedStore store : cluster.stores) {
-                if (store.process().isRunning()) {
-                    world.reached("fault CRASH_AT_FAIL_POINT");
-                    world.reached("crash at " + point);
-                    store.process().trace("reaches " + point);
-                    store.crash(durationNanos());
-                }
+        for (SimulatedStore store : cluster.stores) {
+            if (!active || !store.process().isRunning()) {
+                continue;
             }
+            if (hitsUntilCrash.containsKey(point)
+                    && hitsUntilCrash.merge(point, -1L, Long::sum) == 0) {
+                world.reached("fault CRASH_AT_FAIL_POINT");
+                world.reached("crash at " + point);
+                store.process().trace("reaches " + point);
+                store.crash(durationNanos());
+            } else if (PREEMPTIBLE.contains(point)
+                    && !preempting
+                    && world.chance(preemptionProbability)) {
+                preempt(store, point);
+            }
+        }
+    }
+
+    /**
+     * Suspends the current thread while all others continue. It resumes before another could wait
+     * for it.
+     */
+    private void preempt(SimulatedStore store, FailPoint point) {
+        SimulatedProcess process = store.process();
+        boolean isDestroying = point.name().startsWith("DESTROY");
+        BooleanSupplier mayWait =
+                () ->
+                        process.isAlive()
+                                && (isDestroying
+                                        || store.procedures().stream()
+                                                .noneMatch(each ->
+                                                        each.state().name().equals("DESTROYING")));
+        if (store.isUp() && mayWait.getAsBoolean()) {
+            world.reached("fault PREEMPTION");
+            process.trace("has a thread that stops at " + point);
+            preempting = true;
+            world.runWhile(durationNanos() / 2, mayWait);
+            preempting = false;
+            process.trace("continues after " + point);
         }
     }
 

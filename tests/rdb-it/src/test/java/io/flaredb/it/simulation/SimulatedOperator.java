@@ -98,7 +98,7 @@ final class SimulatedOperator {
         ConfChangeCoordinator changes = nodeOf(leader).confChanges();
         int peers = leader.descriptor().getPeersCount();
         long store = world.pick(cluster.stores).id();
-        if (peers > 3 || (peers == 3 && world.chance(0.3))) {
+        if (peers > 3 || (peers > 1 && world.chance(0.4))) {
             trace("remove store " + store + " from region " + leader.id());
             changes.removePeer(leader, store, /* force= */ true);
         } else {

@@ -33,7 +33,8 @@ class SimulatedScenariosTest {
                 SimulationRun.inNewWorld(
                         1,
                         world -> {
-                            try (var started = new SimulatedCluster(world, stores, BYTES_PER_KEY)) {
+                            try (var started =
+                                    new SimulatedCluster(world, stores, List.of(), BYTES_PER_KEY)) {
                                 cluster = started;
                                 world.run(SECOND / 2);
                                 scenario.run();

@@ -2,6 +2,7 @@ package io.flaredb.it.simulation;
 
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.storage.FailPoint;
@@ -12,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /**
  * One seed: a minute of load and faults in virtual time, a recovery without faults, and the checks.
@@ -24,19 +26,19 @@ final class SimulationRun {
 
     /** Returns the trace, the coverage and the violation of a seed. */
     static World execute(long seed) {
-        return inNewWorld(
-                seed,
-                world -> {
-                    try (var cluster =
-                            new SimulatedCluster(
-                                    world,
-                                    world.random().nextInt(3, 6),
-                                    world.between(1 << 20, 64 << 20))) {
-                        FaultInjector faults = new FaultInjector(cluster);
-                        ScopedValue.where(FailPoint.OBSERVER, faults::onFailPoint)
-                                .run(() -> run(cluster, faults));
-                    }
-                });
+        return inNewWorld(seed, SimulationRun::run);
+    }
+
+    private static void run(World world) {
+        int stores = world.pick(List.of(3, 3, 4, 4, 5, 6));
+        List<Bytes> splitKeys =
+                Stream.of("c", "f").filter(_ -> world.chance(0.4)).map(Bytes::utf8).toList();
+        long bytesPerKey = world.between(1 << 20, 64 << 20);
+        try (var cluster = new SimulatedCluster(world, stores, splitKeys, bytesPerKey)) {
+            FaultInjector faults = new FaultInjector(cluster);
+            ScopedValue.where(FailPoint.OBSERVER, faults::onFailPoint)
+                    .run(() -> run(cluster, faults));
+        }
     }
 
     /** Runs a scenario. Its files are kept in memory if possible, where an fsync costs nothing. */

@@ -1,10 +1,12 @@
 package io.flaredb.it.simulation.cluster;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.raft.SimulatedGroup;
 import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionPeer;
@@ -27,15 +29,17 @@ public final class SimulatedCluster implements AutoCloseable {
     public final List<SimulatedStore> stores = new ArrayList<>();
 
     final SimulatedHost.Shared raft;
+    final InitialRegions initialRegions;
     final long bytesPerKey;
     BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (_, _) -> {};
 
     /**
-     * Starts a cluster with one region on three stores.
+     * Starts a cluster whose regions are on three stores.
      *
      * @param bytesPerKey the size that the schedulers see for each key
      */
-    public SimulatedCluster(World world, int storeCount, long bytesPerKey) {
+    public SimulatedCluster(World world, int storeCount, List<Bytes> splitKeys, long bytesPerKey) {
+        this.initialRegions = new InitialRegions(3, splitKeys);
         this.world = world;
         this.bytesPerKey = bytesPerKey;
         this.network = new SimulatedNetwork(world);

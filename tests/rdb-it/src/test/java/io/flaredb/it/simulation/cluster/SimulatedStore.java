@@ -8,7 +8,6 @@ import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
@@ -62,7 +61,7 @@ public final class SimulatedStore {
                         .withEnvironment(environment)
                         .withStorage(new StorageOptions(1 << 20, 1 << 20, 8 << 20))
                         .withHeartbeatInterval(Duration.ofSeconds(1))
-                        .withInitialRegions(new InitialRegions(3, List.of()));
+                        .withInitialRegions(cluster.initialRegions);
         node =
                 StoreNode.open(
                         directory,

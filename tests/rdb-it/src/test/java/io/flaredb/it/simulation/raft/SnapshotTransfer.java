@@ -119,14 +119,14 @@ final class SnapshotTransfer {
         fetch(leader, position.index())
                 .whenComplete((export, _) ->
                         group.applier.thread.execute(() -> {
-                            fetching = false;
-                            nextFetchNanos = world.nowNanos() + SECOND / 2;
                             if (export != null
                                     && group.isRunning()
                                     && position.index() > group.applier.appliedIndex) {
                                 install(export, position);
                                 group.loadSnapshot();
                             }
+                            fetching = false;
+                            nextFetchNanos = world.nowNanos() + SECOND / 2;
                         }));
     }
 

@@ -11,8 +11,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
 
 /**
- * One incarnation of a server or client. Each task runs atomically after a random delay, so the
- * seed decides how the threads interleave.
+ * One incarnation of a server or client. Each task starts after a random delay, so the seed decides
+ * how the threads interleave.
  */
 public final class SimulatedProcess implements TaskScheduler, Executor {
     private final World world;

@@ -17,6 +17,7 @@ public final class SimulatedThread extends AbstractExecutorService
     private final SimulatedProcess process;
     private final Queue<Runnable> tasks = new ArrayDeque<>();
     private long busyUntilNanos;
+    private int dueTasks; // including the running one, which may be preempted
 
     SimulatedThread(SimulatedProcess process) {
         this.process = process;
@@ -30,7 +31,7 @@ public final class SimulatedThread extends AbstractExecutorService
     /** Runs the queued tasks now, for a caller that would wait for them. */
     public void drain() {
         while (!tasks.isEmpty()) {
-            runNext();
+            tasks.remove().run();
         }
     }
 
@@ -42,9 +43,14 @@ public final class SimulatedThread extends AbstractExecutorService
     }
 
     private void runNext() {
-        Runnable next = tasks.poll();
-        if (next != null) {
-            next.run();
+        if (dueTasks++ > 0) {
+            return;
+        }
+        for (; dueTasks > 0; dueTasks--) {
+            Runnable next = tasks.poll();
+            if (next != null && process.isAlive()) {
+                next.run();
+            }
         }
     }
 

@@ -12,6 +12,8 @@ import java.util.Map;
 import java.util.PriorityQueue;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
@@ -103,18 +105,28 @@ public final class World {
 
     /** Runs the events of a period. Stops at the first violation. */
     public void run(long nanos) {
-        long endNanos = nowNanos + nanos;
-        while (violation == null && !events.isEmpty() && events.element().nanos() <= endNanos) {
+        runWhile(nanos, () -> true);
+    }
+
+    /**
+     * Like {@link #run}, but ends early unless a condition holds. If a task calls it, that task is
+     * preempted.
+     */
+    public void runWhile(long nanos, BooleanSupplier condition) {
+        SimulatedProcess preempted = running;
+        AtomicBoolean elapsed = new AtomicBoolean();
+        after(nanos, () -> elapsed.set(true));
+        while (violation == null && !elapsed.get() && condition.getAsBoolean()) {
             Event event = events.remove();
             nowNanos = event.nanos();
+            running = null;
             try {
                 event.action().run();
             } catch (RuntimeException | AssertionError e) {
                 fail("an event failed", e);
             }
-            running = null;
         }
-        nowNanos = endNanos;
+        running = preempted;
     }
 
     public void trace(Object actor, String text) {

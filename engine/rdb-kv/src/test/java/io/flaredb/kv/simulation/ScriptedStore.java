@@ -22,7 +22,7 @@ import java.util.Map;
  * A storage engine with its replicas. Follows the server's flush rules, and flushes at no other
  * time.
  */
-final class SimulatedStore implements KvStateMachine.AdminHandler, AutoCloseable {
+final class ScriptedStore implements KvStateMachine.AdminHandler, AutoCloseable {
     static final RegionId FIRST_REGION = new RegionId(1);
     private static final byte[] METADATA = {1};
 
@@ -31,7 +31,7 @@ final class SimulatedStore implements KvStateMachine.AdminHandler, AutoCloseable
     private StorageEngine engine;
     private int incarnation;
 
-    SimulatedStore(Path directory) {
+    ScriptedStore(Path directory) {
         this.directory = directory;
         engine = StorageEngine.open(dataDirectory(), StateMachineFixture.SMALL);
         engine.putRegion(FIRST_REGION, METADATA);
@@ -98,7 +98,7 @@ final class SimulatedStore implements KvStateMachine.AdminHandler, AutoCloseable
                 .checksum();
     }
 
-    void installSnapshot(RegionId region, SimulatedStore leader) {
+    void installSnapshot(RegionId region, ScriptedStore leader) {
         // A frozen region never compacts its log. A later index would change the merge's result.
         long index = leader.engine.appliedIndex(region);
         ReplicaStorage sender = leader.engine.replicas();
