@@ -31,6 +31,7 @@ import org.jspecify.annotations.Nullable;
 final class FaultInjector {
     private enum Kind {
         CRASH,
+        CRASH_OF_ALL_STORES,
         PAUSE,
         ISOLATION,
         ONE_WAY_PARTITION,
@@ -56,7 +57,7 @@ final class FaultInjector {
                     Set.of(FailPoint.INSTALL_HALF_INGESTED));
 
     /** A crash costs as much real time as several seconds of simulation. */
-    private static final int MAX_CRASHES = 6;
+    private static final long NANOS_PER_CRASH = 8 * SECOND;
 
     private final SimulatedCluster cluster;
     private final World world;
@@ -181,9 +182,16 @@ final class FaultInjector {
 
     private void inject(SimulatedStore store, @Nullable RegionId preferred) {
         Kind kind = world.pick(kinds);
-        if (store.replicas().isEmpty() || (kind == Kind.CRASH && ++crashes > MAX_CRASHES)) {
+        int victims =
+                kind == Kind.CRASH_OF_ALL_STORES
+                        ? cluster.stores.size()
+                        : kind == Kind.CRASH ? 1 : 0;
+        if (!active
+                || store.replicas().isEmpty()
+                || crashes + victims > 1 + world.nowNanos() / NANOS_PER_CRASH) {
             return;
         }
+        crashes += victims;
         String thread = world.pick(THREADS);
         SimulatedProcess process = store.process();
         long nanos = durationNanos();
@@ -206,13 +214,15 @@ final class FaultInjector {
                         + switch (kind) {
                             case CRASH, PAUSE, ISOLATION, ONE_WAY_PARTITION, PD_PARTITION ->
                                     " of " + process.host() + duration;
-                            case PD_FAILOVER, PD_FAILOVER_IN_COMMIT -> "";
+                            case PD_FAILOVER, PD_FAILOVER_IN_COMMIT, CRASH_OF_ALL_STORES -> "";
                             case ELECTION -> target;
                             case LAGGING_REPLICA, MISSED_ENTRIES -> target + duration;
                             case SLOW_THREAD -> " " + thread + " of " + process.host() + duration;
                         });
         switch (kind) {
             case CRASH -> store.crash(nanos);
+            case CRASH_OF_ALL_STORES ->
+                    cluster.stores.forEach(each -> each.crash(durationNanos() / 4));
             case PAUSE -> process.pause(nanos);
             case ISOLATION -> {
                 for (String other : others) {

@@ -6,6 +6,7 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
@@ -14,6 +15,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.change.ConfChangeCoordinator;
+import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -28,6 +30,7 @@ final class SimulatedOperator {
     private final World world;
     private final List<Consumer<RegionPeer>> commands = new ArrayList<>();
     private final int maxRegions;
+    private long nextRaceNanos;
     private boolean stopped;
 
     SimulatedOperator(SimulatedCluster cluster) {
@@ -47,14 +50,35 @@ final class SimulatedOperator {
     }
 
     void start() {
+        cluster.observe(this::onTransition);
+        repeat();
+    }
+
+    private void repeat() {
         checkProtectedPrefixes();
         if (stopped) {
             cluster.stores.forEach(
                     store -> onPd(pd -> pd.scheduling().cancelDecommission(store.id())));
-        } else if (!cluster.leaders().isEmpty()) {
+        } else {
+            issueCommand();
+        }
+        world.after(stopped ? SECOND : world.between(20 * MILLISECOND, 2 * SECOND), this::repeat);
+    }
+
+    private void issueCommand() {
+        if (!stopped && !cluster.leaders().isEmpty()) {
             world.pick(commands).accept(world.pick(cluster.leaders()));
         }
-        world.after(stopped ? SECOND : world.between(10 * MILLISECOND, 2 * SECOND), this::start);
+    }
+
+    /** Most states last a millisecond, so a command at a random time would rarely meet them. */
+    private void onTransition(SimulatedStore store, Procedure.Transition transition) {
+        if (world.nowNanos() >= nextRaceNanos && world.chance(0.05)) {
+            nextRaceNanos = world.nowNanos() + SECOND / 2;
+            for (int i = 0; i < 3; i++) {
+                world.after(world.random().nextLong(5 * MILLISECOND), this::issueCommand);
+            }
+        }
     }
 
     void stop() {
@@ -97,11 +121,13 @@ final class SimulatedOperator {
     private void changePeers(RegionPeer leader) {
         ConfChangeCoordinator changes = nodeOf(leader).confChanges();
         int peers = leader.descriptor().getPeersCount();
-        long store = world.pick(cluster.stores).id();
-        if (peers > 3 || (peers > 1 && world.chance(0.4))) {
+
+        if (peers > 3 || (peers > 1 && world.chance(0.3))) {
+            long store = world.pick(leader.descriptor().getPeersList()).getStoreId();
             trace("remove store " + store + " from region " + leader.id());
             changes.removePeer(leader, store, /* force= */ true);
         } else {
+            long store = world.pick(cluster.stores).id();
             trace("add store " + store + " to region " + leader.id());
             changes.addPeer(leader, store);
         }

@@ -207,8 +207,7 @@ class SimulatedScenariosTest {
         });
         operation.run();
         SimulationRun.awaitConvergence(cluster, List.of());
-        cluster.observe((_, _) -> {});
-        return remaining.get() <= 0;
+        return remaining.getAndSet(0) <= 0;
     }
 
     private void electFollower(RegionId region) {

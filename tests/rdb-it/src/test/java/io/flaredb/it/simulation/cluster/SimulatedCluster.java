@@ -48,6 +48,7 @@ public final class SimulatedCluster implements AutoCloseable {
                 new SimulatedHost.Shared(
                         network,
                         new HashMap<>(),
+                        new HashMap<>(),
                         world.between(40, 2_000),
                         new ApplyChecker(world));
         for (int id = 1; id <= storeCount; id++) {
@@ -56,7 +57,7 @@ public final class SimulatedCluster implements AutoCloseable {
     }
 
     public void observe(BiConsumer<SimulatedStore, Procedure.Transition> observer) {
-        onTransition = observer;
+        onTransition = onTransition.andThen(observer);
     }
 
     public SimulatedStore store(long id) {

@@ -79,6 +79,10 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     void start() {
         running = true;
         log.continueAfter(log.snapshot());
+        if (log.lastIndex() < host.shared.committed().getOrDefault(self, 0L)) {
+            process.world()
+                    .fail("peer " + self + " of region " + region + " has lost committed entries");
+        }
         loadSnapshot();
         postponeElection();
         tick();
@@ -293,7 +297,8 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     }
 
     void commit(long index) {
-        if (index > commitIndex) {
+        if (index > commitIndex && process.isAlive()) {
+            host.shared.committed().merge(self, index, Math::max);
             commitIndex = index;
             applier.thread.execute(() -> applier.applyThrough(index));
         }

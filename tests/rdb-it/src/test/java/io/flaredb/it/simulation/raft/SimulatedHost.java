@@ -32,11 +32,13 @@ public final class SimulatedHost implements RaftHost {
      * The state that all hosts share.
      *
      * @param hosts the latest host of each store ID
+     * @param committed the last committed index that each peer has stored
      * @param snapshotCount the number of entries after which a log is compacted
      */
     public record Shared(
             SimulatedNetwork network,
             Map<Long, SimulatedHost> hosts,
+            Map<RaftPeer, Long> committed,
             long snapshotCount,
             ApplyListener listener) {}
 
