@@ -94,9 +94,13 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
                         throw RegionErrors.serverIsBusy(
                                 BUSY_BACKOFF, "transactions hold locks in region " + region.id());
                     }
-                    region.checkNotRestoring();
+                    checkBeforeProposal();
                     propose(state, change, onResult);
                 });
+    }
+
+    void checkBeforeProposal() {
+        region.checkNotRestoring();
     }
 
     /**

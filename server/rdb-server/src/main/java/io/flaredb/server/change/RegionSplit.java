@@ -17,6 +17,9 @@ import java.util.concurrent.CompletableFuture;
 final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
     private static final Duration ELECTION_WAIT = Duration.ofSeconds(2);
 
+    /** Half of the time after which the placement driver may protect a prefix around the key. */
+    private static final Duration ADMISSION_LIFETIME = Duration.ofSeconds(30);
+
     private enum State {
         ALLOCATING_IDS,
         LOGGING_TICK,
@@ -30,6 +33,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
     private final RangeChangeCoordinator.ChildAllocator allocator;
     private final Bytes key;
     private final Region.Builder child;
+    private final long startNanos = loop.scheduler().nanoTime();
 
     RegionSplit(
             ChangeContext context,
@@ -107,6 +111,14 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
                 State.SPLITTING,
                 new RaftCommand.Split(childId(), key, Bytes.wrap(child.build().toByteArray())),
                 () -> awaitChild(started));
+    }
+
+    @Override
+    void checkBeforeProposal() {
+        super.checkBeforeProposal();
+        if (loop.scheduler().nanoTime() - startNanos > ADMISSION_LIFETIME.toNanos()) {
+            throw RegionErrors.serverIsBusy();
+        }
     }
 
     /** If the remaining states fail, the child elects a leader after an election timeout. */

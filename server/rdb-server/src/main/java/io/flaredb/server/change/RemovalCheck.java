@@ -24,7 +24,9 @@ import java.util.concurrent.CompletableFuture;
 final class RemovalCheck extends Procedure<GetMembershipResponse> {
     private enum State {
         QUERYING_MEMBER,
-        /** The replica has no leader, and none of the peers that it knows exists any longer. */
+        /**
+         * The replica has no leader, and too few of the peers that it knows remain to elect one.
+         */
         QUERYING_HINTED_LEADER
     }
 
@@ -33,7 +35,7 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
     private final Region hint;
     private final Set<Long> seen = new HashSet<>();
     private final Queue<Long> stores = new ArrayDeque<>();
-    private boolean allGone;
+    private int gone;
 
     /** The hint is a descriptor from an untrusted source. */
     RemovalCheck(ControlLoop loop, StoreAdminClient otherStores, RegionPeer replica, Region hint) {
@@ -48,23 +50,16 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
         seen.add(replica.self().getStoreId());
         enqueue(replica.descriptor().getPeersList());
         enqueue(replica.committedVoters().stream().map(RegionDescriptors::protoPeer).toList());
-        allGone = !stores.isEmpty();
+
         queryMember();
     }
 
     private void queryMember() {
         if (!stores.isEmpty()) {
-            enter(
-                    State.QUERYING_MEMBER,
-                    queryNext(),
-                    this::onMemberView,
-                    _ -> {
-                        allGone = false;
-                        queryMember();
-                    });
+            enter(State.QUERYING_MEMBER, queryNext(), this::onMemberView, _ -> queryMember());
             return;
         }
-        if (allGone && replica.state().leader() == null) {
+        if (2 * gone >= seen.size() && replica.state().leader() == null) {
             enqueue(hint.getPeersList());
         }
         queryHint();
@@ -74,7 +69,7 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
         if (showsRemoval(view)) {
             finish(view);
         } else {
-            allGone &= !view.hasRegion();
+            gone += view.hasRegion() ? 0 : 1;
             enqueue(view.getRegion().getPeersList());
             queryMember();
         }

@@ -269,6 +269,9 @@ public final class ReplicaLifecycle implements AutoCloseable {
     }
 
     private RegionPeer storeEmpty(RegionPeer created, long neededBytes) {
+        // The replaced replica may have applied a split while it stopped.
+        regions.checkNoOverlap(created);
+
         // The estimate includes deleted data, so this check is conservative. A snapshot that does
         // not fit would be retried repeatedly and block other configuration changes.
         try {
@@ -378,6 +381,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             return new Plan(
                     existing,
                     () -> {
+                        regions.checkNoOverlap(recovered); // as in storeEmpty
                         discardSeed(recovered.id());
                         extendLog.run();
                         return storeRecovered(descriptor);

@@ -286,11 +286,109 @@ class SimulatedScenariosTest {
                                             .getPeers(0)
                                             .getStoreId())
                             .crash(60 * SECOND);
+                    electFollower(new RegionId(1)); // only the first term has a preferred leader
+
                     cluster.world.run(10 * SECOND);
 
                     assertThat(count("LeaderTransfer CHECKING_TARGET")).isPositive();
                     assertThat(count("LeaderTransfer DRAINING_PROPOSALS")).isZero();
                     put("a");
+                });
+    }
+
+    private CompletableFuture<?> addPeer(String key, long store) {
+        RegionPeer leader = leaderOf(key);
+        return cluster.storeOf(leader).node().confChanges().addPeer(leader, store);
+    }
+
+    private void removePeer(String key, long store) {
+        RegionPeer leader = leaderOf(key);
+        complete(cluster.storeOf(leader).node().confChanges().removePeer(leader, store, true));
+    }
+
+    private void lead(String key, long store) {
+        RegionPeer leader = leaderOf(key);
+        complete(cluster.storeOf(leader).node().confChanges().transferLeader(leader, store));
+    }
+
+    /**
+     * The old replica applies the split while it stops, and the child's removal would delete keys
+     * of the new one.
+     */
+    @Test
+    void newReplicaDoesNotOverlapTheLateChildOfTheReplicaThatItReplaces() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    setPaused("repair", true);
+                    lead("a", 1);
+                    put("z");
+                    cluster.network.block("store3", "pd", 30 * SECOND);
+                    var old =
+                            SimulatedCluster.groupOf(cluster.store(3).replicas().getFirst())
+                                    .orElseThrow();
+                    old.stallApply(300 * SECOND);
+                    complete(split("m"));
+                    old.disconnect(300 * SECOND);
+                    cluster.world.run(2 * SECOND);
+                    removePeer("a", 3);
+                    removePeer("z", 3);
+                    complete(merge("a", "z"));
+
+                    runUntil(addPeer("a", 3)::isDone);
+                    setPaused("repair", false);
+                    awaitSchedulers();
+
+                    assertThat(cluster.store(3).node().engine().getVersioned(Bytes.utf8("z")))
+                            .isNotNull();
+                });
+    }
+
+    @Test
+    void splitDoesNotOutliveItsAdmission() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    cluster.observe((store, transition) -> {
+                        if (transition.state().name().equals("ALLOCATING_IDS")) {
+                            store.process().stall("control", 70 * SECOND);
+                        }
+                    });
+                    var split = split("a/m");
+                    cluster.world.run(62 * SECOND);
+                    protect("a");
+
+                    runUntil(split::isDone);
+
+                    assertThat(count("region split")).isZero();
+                    assertThat(split).isCompletedExceptionally();
+                });
+    }
+
+    @Test
+    void twoRemovedReplicasDoNotKeepEachOther() {
+        simulate(
+                6,
+                () -> {
+                    pauseSchedulers();
+                    setPaused("repair", true);
+                    complete(addPeer("a", 4));
+                    complete(addPeer("a", 5));
+                    lead("a", 3);
+                    cluster.world.run(SECOND);
+                    cluster.store(1).crash(30 * SECOND);
+                    cluster.store(2).crash(30 * SECOND);
+                    removePeer("a", 1);
+                    removePeer("a", 2);
+                    complete(addPeer("a", 6));
+                    lead("a", 6);
+                    List.of(3, 4, 5).forEach(store -> removePeer("a", store));
+
+                    cluster.world.run(60 * SECOND);
+
+                    assertThat(cluster.replicas()).hasSize(1);
                 });
     }
 }
