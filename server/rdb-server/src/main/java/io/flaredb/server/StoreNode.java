@@ -162,7 +162,7 @@ public final class StoreNode implements AutoCloseable {
                         "flaredb.reads.expensive",
                         "Expensive reads that are running or waiting for their turn",
                         readPool::expensiveReads);
-        this.writeThrottle = new WriteThrottle(options.environment().newMetricGroup());
+        this.writeThrottle = new WriteThrottle(scheduler, options.environment().newMetricGroup());
         this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
         this.historyRetention =

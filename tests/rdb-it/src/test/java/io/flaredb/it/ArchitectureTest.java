@@ -190,7 +190,7 @@ class ArchitectureTest {
                         "java.util.concurrent.(Executors|ForkJoinPool|ThreadLocalRandom)[.].*",
                         "java.*(ThreadPoolExecutor|Random).<init>",
                         "java.*[.](random|randomUUID|orTimeout|completeOnTimeout|delayedExecutor)",
-                        ".*[.]Timer.<init>",
+                        "java.util.Timer.<init>",
                         ".*[.]Stopwatch[.].*",
                         ".*[.]Futures.(poll|commonPool)",
                         ".*[.](TaskScheduler|TimeSource).SYSTEM");
@@ -198,6 +198,8 @@ class ArchitectureTest {
         assertThat(
                         serverClassesThatUse(target ->
                                 nameOf(target).matches(forbidden)
+                                        || target.getFullName()
+                                                .endsWith("Timer.<init>(java.lang.String)")
                                         || (target.getName().endsWith("Async")
                                                 && !target.getFullName().endsWith("Executor)"))))
                 .containsExactlyInAnyOrder(
@@ -218,8 +220,7 @@ class ArchitectureTest {
                         "LatencySampler",
                         "LeaseMonitor",
                         "ReservationHandler",
-                        "StoreCompactor",
-                        "WriteThrottle");
+                        "StoreCompactor");
     }
 
     @Test

@@ -6,6 +6,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -20,24 +21,21 @@ import org.jspecify.annotations.Nullable;
  * exception of an action is logged, and affects no other action.
  */
 public final class Timer implements AutoCloseable {
-    private final ScheduledThreadPoolExecutor executor;
+    private final ScheduledExecutorService executor;
     private final Set<OneShotTask> pending = ConcurrentHashMap.newKeySet();
     private final boolean ownsThread;
     private volatile boolean closed;
 
     /** Starts the timer thread with the given name. */
     public Timer(String name) {
+        this(newExecutor(name));
+    }
+
+    /** Takes ownership of an executor with one thread, and starts that thread. */
+    public Timer(ScheduledExecutorService executor) {
         this.ownsThread = true;
-        this.executor =
-                new ScheduledThreadPoolExecutor(
-                        1,
-                        task -> {
-                            Thread thread = new Thread(task, name);
-                            thread.setDaemon(true);
-                            return thread;
-                        });
-        executor.setRemoveOnCancelPolicy(true);
-        executor.prestartCoreThread(); // thread creation could fail later
+        this.executor = executor;
+        executor.execute(() -> {}); // thread creation could fail later
     }
 
     /**
@@ -47,6 +45,19 @@ public final class Timer implements AutoCloseable {
     public Timer(Timer owner) {
         this.executor = owner.executor;
         this.ownsThread = false;
+    }
+
+    private static ScheduledExecutorService newExecutor(String name) {
+        var executor =
+                new ScheduledThreadPoolExecutor(
+                        1,
+                        task -> {
+                            Thread thread = new Thread(task, name);
+                            thread.setDaemon(true);
+                            return thread;
+                        });
+        executor.setRemoveOnCancelPolicy(true);
+        return executor;
     }
 
     /**

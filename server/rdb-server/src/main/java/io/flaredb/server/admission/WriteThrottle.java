@@ -8,6 +8,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.region.RegionErrors;
 import io.micrometer.core.instrument.Counter;
@@ -45,18 +46,20 @@ public final class WriteThrottle implements AutoCloseable {
 
     private record WindowKey(List<Long> storeIds, boolean large) {}
 
-    private final LoadingCache<WindowKey, CongestionWindow> windows =
-            CacheBuilder.newBuilder()
-                    .expireAfterAccess(Duration.ofMinutes(10))
-                    .build(
-                            CacheLoader.from(() ->
-                                    new CongestionWindow(
-                                            TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime)));
-    private final Timer timer = new Timer("write-throttle");
+    private final LoadingCache<WindowKey, CongestionWindow> windows;
+    private final Timer timer;
     private final MetricGroup metrics;
     private final Counter rejections;
 
-    public WriteThrottle(MetricGroup metrics) {
+    public WriteThrottle(TaskScheduler scheduler, MetricGroup metrics) {
+        CacheLoader<Object, CongestionWindow> newWindow =
+                CacheLoader.from(() ->
+                        new CongestionWindow(TARGET_DELAY, MAX_WINDOW_BYTES, scheduler::nanoTime));
+        this.windows =
+                CacheBuilder.newBuilder()
+                        .expireAfterAccess(Duration.ofMinutes(10))
+                        .build(newWindow);
+        this.timer = new Timer(scheduler.newSerialExecutor("write-throttle"));
         this.metrics = metrics;
         this.rejections =
                 metrics.counter(

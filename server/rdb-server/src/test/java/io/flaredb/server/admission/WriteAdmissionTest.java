@@ -8,6 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -31,7 +32,8 @@ class WriteAdmissionTest {
     void finishesATransactionWhilePausedWritesFillTheBudget(@TempDir Path dataDir) {
         try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
                 WriteThrottle throttle =
-                        new WriteThrottle(ServerEnvironment.DEFAULT.newMetricGroup())) {
+                        new WriteThrottle(
+                                TaskScheduler.SYSTEM, ServerEnvironment.DEFAULT.newMetricGroup())) {
             node.join(
                     FakePdClient.ofKeysFrom(ByteString.EMPTY),
                     FakeClusterClient.of(node),

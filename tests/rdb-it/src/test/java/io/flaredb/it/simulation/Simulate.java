@@ -2,8 +2,7 @@ package io.flaredb.it.simulation;
 
 import com.google.common.base.Stopwatch;
 import io.flaredb.it.simulation.world.World;
-import java.util.logging.Level;
-import java.util.logging.Logger;
+import java.util.logging.LogManager;
 
 /** The program behind {@code scripts/simulate.sh}, which validates the arguments. */
 public final class Simulate {
@@ -14,7 +13,8 @@ public final class Simulate {
      * seconds.
      */
     public static void main(String[] args) {
-        Logger.getLogger("").setLevel(Level.OFF);
+        LogManager.getLogManager().reset(); // removes the console handler
+
         long first = Long.parseLong(args[0]);
         boolean isReplay = args.length == 1;
         long seconds = isReplay ? 0 : Long.parseLong(args[1]);

@@ -4,6 +4,7 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.world.FailureLog;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.testfaults.DirectoryCopy;
@@ -52,7 +53,7 @@ final class SimulationRun {
                             : Files.createTempDirectory("simulation");
             try {
                 World world = new World(seed, directory);
-                scenario.accept(world);
+                FailureLog.observe(world, () -> scenario.accept(world));
                 return world;
             } finally {
                 DirectoryCopy.delete(directory);

@@ -27,7 +27,6 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import java.util.Collection;
@@ -129,10 +128,7 @@ public final class SimulatedClient implements ClusterClient {
     private void onFailure(Route route, Throwable failure) {
         RegionError error =
                 failure instanceof RegionException e ? e.error() : RegionError.getDefaultInstance();
-        if (failure instanceof IllegalStateException
-                && !(failure.getCause() instanceof RaftOutcomeUnknownException)) {
-            world.fail("a request failed unexpectedly", failure);
-        }
+        world.checkExpected(failure);
         if (error.getNotLeader().hasLeader()) {
             cache(route.region(), error.getNotLeader().getLeader());
         } else if (error.hasEpochNotMatch()) {

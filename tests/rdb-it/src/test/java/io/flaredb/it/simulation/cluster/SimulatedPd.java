@@ -12,6 +12,7 @@ import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataLog;
 import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
@@ -110,7 +111,7 @@ public final class SimulatedPd {
         public void checkOpen() {
             if (!term.isAlive()) {
                 throw new PlacementDriverException.Unavailable(
-                        new IllegalStateException("the term has ended"));
+                        new RaftOutcomeUnknownException("the term has ended"));
             }
         }
     }

@@ -2,25 +2,24 @@ package io.flaredb.it.simulation.cluster;
 
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 
-import io.flaredb.client.FlareDbException;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
-import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
-import io.flaredb.server.control.ChangeFailedException;
-import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.Procedure;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.testfaults.DirectoryCopy;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -67,6 +66,9 @@ public final class SimulatedStore {
                         directory,
                         options,
                         failure -> world.fail(process.host() + " stopped", failure));
+        if (!node.engine().replicas().hasAmpleSpace()) {
+            world.fail("a repeatable run needs more free space in " + directory);
+        }
         node.controlLoop().observe(this::onTransition);
         process.after(0, this::join);
     }
@@ -106,29 +108,38 @@ public final class SimulatedStore {
                 "region " + transition.region() + " " + name + describe(transition.failure()));
         if (transition.state() instanceof Procedure.End) {
             procedures.remove(transition.procedure());
+            world.checkExpected(transition.failure());
+            checkDisjoint();
         } else {
             procedures.put(transition.procedure(), transition);
         }
         cluster.onTransition.accept(this, transition);
     }
 
-    private String describe(@Nullable Throwable failure) {
+    /**
+     * The regions of a store share its keys, so the removal of a replica would damage one that
+     * overlaps.
+     */
+    private void checkDisjoint() {
+        List<KeyRange> owned = new ArrayList<>();
+        for (RegionPeer replica : replicas()) {
+            KeyRange range = replica.stateMachine().bounds().range();
+            if (replica.mergePhase() != MergePhase.MERGED) {
+                if (owned.stream().anyMatch(other -> !other.intersect(range).isEmpty())) {
+                    world.fail("region " + replica.id() + " overlaps another on " + process.host());
+                }
+                owned.add(range);
+            }
+        }
+    }
+
+    private static String describe(@Nullable Throwable failure) {
         return switch (failure) {
             case null -> "";
             case RegionException e ->
                     (": " + e.error().getKindCase() + " " + e.error().getServerIsBusy().getReason())
                             .stripTrailing();
-            case ChangeRejectedException _,
-                    ChangeFailedException _,
-                    IllegalArgumentException _,
-                    PdException _,
-                    RaftFailure _,
-                    FlareDbException _ ->
-                    ": " + failure.getMessage();
-            default -> {
-                world.fail("a procedure failed unexpectedly", failure);
-                yield "";
-            }
+            default -> ": " + failure.getMessage();
         };
     }
 

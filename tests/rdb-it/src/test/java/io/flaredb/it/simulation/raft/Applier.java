@@ -23,10 +23,12 @@ import org.jspecify.annotations.Nullable;
  * the entries.
  */
 final class Applier<R> {
+    record Proposed<R>(@Nullable Object decoded, CompletableFuture<R> result) {}
+
     final SimulatedThread thread;
     final StateMachine<R> machine;
     final List<GroupListener> listeners = new ArrayList<>();
-    final Map<Long, CompletableFuture<R>> proposals = new TreeMap<>(); // by log index
+    final Map<Long, Proposed<R>> proposals = new TreeMap<>(); // by log index
     GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
     RaftConfiguration members = RaftConfiguration.UNKNOWN;
     long appliedIndex;
@@ -44,13 +46,19 @@ final class Applier<R> {
     void applyThrough(long index) {
         List<Entry> batch = new ArrayList<>();
         while (appliedIndex < index) {
-            LogRecord entry = group.log.get(++appliedIndex);
+            RaftRecord entry = group.log.get(++appliedIndex);
             if (entry.voters().isJoint()) { // SOFAJRaft reports no other configuration
                 apply(batch);
                 publish(entry.voters());
             } else if (!entry.isConfiguration()
                     && entry.index() > group.host.engine.appliedIndex(group.region())) {
-                batch.add(new Entry(entry.index(), entry.term(), entry.command(), null));
+                Proposed<R> own = proposals.get(entry.index());
+                batch.add(
+                        new Entry(
+                                entry.index(),
+                                entry.term(),
+                                entry.command(),
+                                own == null ? null : own.decoded()));
             }
         }
         apply(batch);
@@ -72,9 +80,9 @@ final class Applier<R> {
         for (int i = 0; i < batch.size(); i++) {
             long index = batch.get(i).index();
             group.host.shared.listener().onApplied(group.region(), index, results.get(i), after);
-            CompletableFuture<R> proposal = proposals.remove(index);
+            Proposed<R> proposal = proposals.remove(index);
             if (proposal != null) {
-                proposal.complete(results.get(i));
+                proposal.result().complete(results.get(i));
             }
         }
         batch.clear();
@@ -90,7 +98,8 @@ final class Applier<R> {
         var unknown = new RaftOutcomeUnknownException("the leader has stepped down");
         proposals
                 .values()
-                .forEach(each -> group.process.execute(() -> each.completeExceptionally(unknown)));
+                .forEach(each ->
+                        group.process.execute(() -> each.result().completeExceptionally(unknown)));
         proposals.clear();
     }
 

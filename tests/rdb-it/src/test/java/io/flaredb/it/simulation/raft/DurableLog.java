@@ -15,18 +15,18 @@ final class DurableLog {
     static final long UNKNOWN_TERM = -1;
 
     private final RaftLog stored;
-    private final List<LogRecord> entries = new ArrayList<>();
-    private LogRecord snapshot;
+    private final List<RaftRecord> entries = new ArrayList<>();
+    private RaftRecord snapshot;
 
     DurableLog(RaftLog stored, List<RaftPeer> initialVoters) {
         this.stored = stored;
-        this.snapshot = new LogRecord(0, 0, new Voters(initialVoters, List.of()));
+        this.snapshot = new RaftRecord(0, 0, new Voters(initialVoters, List.of()));
         for (long index = stored.firstIndex(); index <= stored.lastIndex(); index++) {
-            entries.add(LogRecord.decode(Objects.requireNonNull(stored.read(index))));
+            entries.add(RaftRecord.decode(Objects.requireNonNull(stored.read(index))));
         }
         byte[] header = stored.snapshot();
         if (header != null) {
-            snapshot = LogRecord.decode(header, new byte[0]);
+            snapshot = RaftRecord.decode(header, new byte[0]);
         }
     }
 
@@ -42,7 +42,7 @@ final class DurableLog {
         stored.save(new HardState(term, vote));
     }
 
-    LogRecord snapshot() {
+    RaftRecord snapshot() {
         return snapshot;
     }
 
@@ -54,11 +54,11 @@ final class DurableLog {
         return stored.lastIndex();
     }
 
-    LogRecord get(long index) {
+    RaftRecord get(long index) {
         return entries.get((int) (index - firstIndex()));
     }
 
-    List<LogRecord> from(long index, int limit) {
+    List<RaftRecord> from(long index, int limit) {
         int first = (int) (index - firstIndex());
         return List.copyOf(entries.subList(first, Math.min(entries.size(), first + limit)));
     }
@@ -74,7 +74,7 @@ final class DurableLog {
     }
 
     /** Returns the record whose voters are in effect at an index. */
-    LogRecord configurationAt(long index) {
+    RaftRecord configurationAt(long index) {
         for (long each : stored.configurations().reversed()) {
             if (each <= index && each > snapshot.index()) {
                 return get(each);
@@ -88,7 +88,7 @@ final class DurableLog {
     }
 
     /** Appends entries, and replaces those with the same or a higher index. */
-    void append(List<LogRecord> added) {
+    void append(List<RaftRecord> added) {
         long first = added.getFirst().index();
         entries.subList((int) (first - firstIndex()), entries.size()).clear();
         stored.truncateSuffix(first - 1);
@@ -101,7 +101,7 @@ final class DurableLog {
     }
 
     /** Saves a local snapshot, and keeps the entries since the previous one. */
-    void compact(LogRecord next) {
+    void compact(RaftRecord next) {
         stored.saveSnapshot(next.encodeHeader());
         entries.removeIf(entry -> entry.index() <= snapshot.index());
         stored.truncatePrefix(snapshot.index() + 1);
@@ -109,7 +109,7 @@ final class DurableLog {
     }
 
     /** Continues after a stored snapshot, and discards the entries if they do not lead to it. */
-    void continueAfter(LogRecord installed) {
+    void continueAfter(RaftRecord installed) {
         snapshot = installed;
         if (lastIndex() < installed.index() || termAt(installed.index()) != installed.term()) {
             entries.clear();

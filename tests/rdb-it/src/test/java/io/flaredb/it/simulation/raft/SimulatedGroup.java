@@ -259,7 +259,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         }
         follow(request.term(), request.leader());
         postponeElection();
-        LogRecord offered = request.snapshot();
+        RaftRecord offered = request.snapshot();
         long previous = request.previousIndex();
         if (offered != null && offered.index() > commitIndex) {
             snapshots.accept(request.leader(), offered);
@@ -271,7 +271,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         } else if (log.termAt(previous) != request.previousTerm()) {
             respond(request, false, Math.min(previous - 1, log.lastIndex()));
         } else {
-            List<LogRecord> added =
+            List<RaftRecord> added =
                     request.entries().stream()
                             .dropWhile(entry -> log.termAt(entry.index()) == entry.term())
                             .toList();
@@ -328,7 +328,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         CompletableFuture<R> result = new CompletableFuture<>();
         appendThread.execute(() -> {
             if (isElected() && (term < 0 || term == log.term())) {
-                applier.proposals.put(log.lastIndex() + 1, result);
+                applier.proposals.put(log.lastIndex() + 1, new Applier.Proposed<>(decoded, result));
                 lead().append(Voters.NONE, bytes);
             } else {
                 result.completeExceptionally(notLeader);

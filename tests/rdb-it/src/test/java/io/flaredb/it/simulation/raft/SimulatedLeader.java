@@ -33,9 +33,9 @@ final class SimulatedLeader {
             long sequence,
             long previousIndex,
             long previousTerm,
-            List<LogRecord> entries,
+            List<RaftRecord> entries,
             long commitIndex,
-            @Nullable LogRecord snapshot) {}
+            @Nullable RaftRecord snapshot) {}
 
     private final class Progress {
         long nextIndex = log.lastIndex() + 1;
@@ -87,7 +87,7 @@ final class SimulatedLeader {
     }
 
     void append(Voters voters, byte[] command) {
-        log.append(List.of(new LogRecord(log.lastIndex() + 1, log.term(), voters, command)));
+        log.append(List.of(new RaftRecord(log.lastIndex() + 1, log.term(), voters, command)));
         broadcast();
         advance();
     }

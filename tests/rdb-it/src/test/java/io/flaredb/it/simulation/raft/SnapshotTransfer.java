@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * can be ahead of the snapshot's position.
  */
 final class SnapshotTransfer {
-    private record Export(LogRecord position, SnapshotFiles files, byte[] metadata) {}
+    private record Export(RaftRecord position, SnapshotFiles files, byte[] metadata) {}
 
     private final SimulatedGroup<?> group;
     private final ReplicaStorage storage;
@@ -63,12 +63,12 @@ final class SnapshotTransfer {
                 .whenComplete((_, _) -> saving = false);
     }
 
-    private LogRecord appliedPosition() {
+    private RaftRecord appliedPosition() {
         long index = group.applier.appliedIndex;
         if (index > group.log.snapshot().index() && !group.applier.machine.allowsCompaction()) {
             throw new GroupBusyException("a split or merge needs the log");
         }
-        return new LogRecord(
+        return new RaftRecord(
                 index, group.log.termAt(index), group.log.configurationAt(index).voters());
     }
 
@@ -78,7 +78,9 @@ final class SnapshotTransfer {
                         ? CompletableFuture.completedFuture(null)
                         : save();
         return saved.thenApply(_ -> {
-            if (!group.isRunning() || group.log.snapshot().index() < minIndex) {
+            if (!group.isRunning()
+                    || storage.isInstalling(group.region())
+                    || group.log.snapshot().index() < minIndex) {
                 throw new GroupBusyException("the replica is behind");
             }
             StateMachine<?> machine = group.applier.machine;
@@ -96,7 +98,8 @@ final class SnapshotTransfer {
         return group.host
                 .call(group.region(), from, source -> source.snapshots.export(minIndex))
                 .thenApply(this::check)
-                .thenApplyAsync(this::check, download);
+                .thenApplyAsync(this::check, download)
+                .whenComplete((_, failure) -> world.checkExpected(failure));
     }
 
     private Export check(Export export) {
@@ -106,12 +109,12 @@ final class SnapshotTransfer {
         } catch (IllegalStateException e) {
             world.reached("snapshot rejected");
             group.trace("rejects a snapshot: " + e.getMessage());
-            throw e;
+            throw new GroupBusyException("the snapshot was rejected");
         }
     }
 
     /** Installs the snapshot that the leader has offered. */
-    void accept(RaftPeer leader, LogRecord position) {
+    void accept(RaftPeer leader, RaftRecord position) {
         if (saving || fetching || world.nowNanos() < nextFetchNanos) {
             return;
         }
@@ -157,7 +160,7 @@ final class SnapshotTransfer {
         }
     }
 
-    private void install(Export export, LogRecord position) {
+    private void install(Export export, RaftRecord position) {
         StateMachine<?> machine = group.applier.machine;
         KeyRange before = machine.range();
         ApplyState state = export.files().applyState();

@@ -1,7 +1,14 @@
 package io.flaredb.it.simulation.world;
 
 import com.google.common.base.Throwables;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.TimeSource;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.placement.PdException;
+import io.flaredb.server.region.RegionException;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -9,9 +16,11 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.PriorityQueue;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.random.RandomGenerator;
@@ -158,6 +167,23 @@ public final class World {
 
     public void fail(String message, Throwable cause) {
         fail(message + ": " + Throwables.getStackTraceAsString(cause));
+    }
+
+    /** Fails the run unless a fault or a rejected command can explain an exception. */
+    public void checkExpected(@Nullable Throwable failure) {
+        switch (failure == null ? null : Throwables.getRootCause(failure)) {
+            case null -> {}
+            case RegionException _,
+                    RaftFailure _,
+                    ChangeRejectedException _,
+                    ChangeFailedException _,
+                    IllegalArgumentException _,
+                    PdException _,
+                    PlacementDriverException _,
+                    FlareDbException _,
+                    TimeoutException _ -> {}
+            default -> fail("unexpected exception", Objects.requireNonNull(failure));
+        }
     }
 
     public @Nullable String violation() {

@@ -8,8 +8,8 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 
 /** A log entry with either voters or a command, or the position and the voters of a snapshot. */
-record LogRecord(long index, long term, Voters voters, byte[] command) {
-    LogRecord(long index, long term, Voters voters) {
+record RaftRecord(long index, long term, Voters voters, byte[] command) {
+    RaftRecord(long index, long term, Voters voters) {
         this(index, term, voters, new byte[0]);
     }
 
@@ -34,21 +34,21 @@ record LogRecord(long index, long term, Voters voters, byte[] command) {
                 .array();
     }
 
-    static LogRecord decode(byte[] stored) {
+    static RaftRecord decode(byte[] stored) {
         int end = Integer.BYTES + ByteBuffer.wrap(stored).getInt();
         return decode(
                 Arrays.copyOfRange(stored, Integer.BYTES, end),
                 Arrays.copyOfRange(stored, end, stored.length));
     }
 
-    static LogRecord decode(byte[] header, byte[] command) {
+    static RaftRecord decode(byte[] header, byte[] command) {
         try {
             SnapshotMeta meta = SnapshotMeta.parseFrom(header);
             var voters =
                     new Voters(
                             meta.getPeersList().stream().map(PeerIdCodec::parse).toList(),
                             meta.getOldPeersList().stream().map(PeerIdCodec::parse).toList());
-            return new LogRecord(
+            return new RaftRecord(
                     meta.getLastIncludedIndex(), meta.getLastIncludedTerm(), voters, command);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
