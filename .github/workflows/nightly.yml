@@ -11,7 +11,7 @@ permissions:
 jobs:
   full:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 280
     container:
       image: debian:13 # see ci.yml
       options: --privileged --init
@@ -38,6 +38,12 @@ jobs:
       - name: Run the torture test with a new seed
         if: ${{ !cancelled() }}
         run: scripts/torture.sh --seed "$GITHUB_RUN_ID" --minutes 20 --report target/torture
+      - name: Simulate new seeds
+        if: ${{ !cancelled() }}
+        run: |
+          scripts/simulate.sh --seed "${GITHUB_RUN_ID}000" --minutes 30
+          mvn -B -ntp -pl :rdb-kv -am test -Dtest=StateMachineSimulationTest -Dsurefire.failIfNoSpecifiedTests=false \
+              -Dflaredb.simulation.seed="${GITHUB_RUN_ID}000" -Dflaredb.simulation.seeds=50
       - name: Save the test output
         if: failure()
         uses: actions/upload-artifact@v4
