@@ -135,7 +135,7 @@ public final class PlacementDriver implements AutoCloseable {
         this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.activity = new ActivityTracker(environment.clock());
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
-        this.splitPolicy = new SplitPolicy(state, storeMonitor, regionStats::hasLeader, options);
+        this.splitPolicy = new SplitPolicy(state, storeMonitor, regionStats::isUnchanging, options);
         this.steps =
                 new StepCoordinator(
                         state,

@@ -42,6 +42,7 @@ final class RegionStatsCache {
     private record LeaderReport(
             long nanos,
             long appliedIndex,
+            boolean stepRunning,
             Size size,
             double requestRate,
             Set<Long> unresponsivePeerIds) {
@@ -51,7 +52,8 @@ final class RegionStatsCache {
                             size.version,
                             LongMath.saturatedAdd(size.bytes, other.bytes),
                             LongMath.saturatedAdd(size.keys, other.keys));
-            return new LeaderReport(nanos, appliedIndex, sum, requestRate, unresponsivePeerIds);
+            return new LeaderReport(
+                    nanos, appliedIndex, stepRunning, sum, requestRate, unresponsivePeerIds);
         }
     }
 
@@ -90,6 +92,7 @@ final class RegionStatsCache {
                 new LeaderReport(
                         nanoClock.getAsLong(),
                         heartbeat.getAppliedIndex(),
+                        heartbeat.getStepRunning(),
                         size,
                         last == null ? 0 : averageRate(last, rates),
                         heartbeat.getRegion().getPeersList().stream()
@@ -139,6 +142,12 @@ final class RegionStatsCache {
     boolean hasLeader(long regionId) {
         LeaderReport report = byRegion.get(regionId);
         return report != null && nanoClock.getAsLong() - report.nanos() <= timeoutNanos;
+    }
+
+    /** Returns whether the region has a leader that reports no change in progress. */
+    boolean isUnchanging(long regionId) {
+        LeaderReport report = byRegion.get(regionId);
+        return report != null && !report.stepRunning() && hasLeader(regionId);
     }
 
     /** Returns the applied index of the region's latest heartbeat, or 0 if there was none. */

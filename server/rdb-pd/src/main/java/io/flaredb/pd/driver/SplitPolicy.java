@@ -51,7 +51,7 @@ final class SplitPolicy {
 
     private final MetadataStore metadata;
     private final StoreMonitor stores;
-    private final LongPredicate hasLeader;
+    private final LongPredicate isUnchanging;
     private final PdOptions options;
 
     /**
@@ -63,9 +63,9 @@ final class SplitPolicy {
     SplitPolicy(
             MetadataStore metadata,
             StoreMonitor stores,
-            LongPredicate hasLeader,
+            LongPredicate isUnchanging,
             PdOptions options) {
-        this.hasLeader = hasLeader;
+        this.isUnchanging = isUnchanging;
         this.metadata = metadata;
         this.stores = stores;
         this.options = options;
@@ -170,13 +170,15 @@ final class SplitPolicy {
         }
     }
 
-    /** A timeout alone proves nothing: the stores may have been unable to report the split. */
+    /**
+     * A timeout alone proves nothing: the stores may have been unable to apply or report the split.
+     */
     private boolean mayBeRunning(AdmittedSplit split, ClusterState state) {
         RegionRoute route = state.regionOf(split.key());
         return route != null
                 && route.getRegion().getEpoch().getVersion() <= split.parentVersion()
                 && (nanoTime() - Objects.requireNonNull(admitted.get(split)) < SPLIT_TIMEOUT_NANOS
-                        || !hasLeader.test(route.getRegion().getId()));
+                        || !isUnchanging.test(route.getRegion().getId()));
     }
 
     /** Returns the records that add a split and delete those that have ended. */

@@ -50,7 +50,10 @@ final class StepRunner {
     RegionHeartbeatRequest.Builder newHeartbeat(RegionPeer region) {
         long regionId = region.id().value();
         RegionHeartbeatRequest.Builder heartbeat =
-                RegionHeartbeatRequest.newBuilder().setStepRunning(running.contains(regionId));
+                RegionHeartbeatRequest.newBuilder()
+                        .setStepRunning(
+                                running.contains(regionId)
+                                        || region.proposer().isDrainingTransactions());
         String error = unreportedErrors.remove(regionId);
         return error == null ? heartbeat : heartbeat.setStepError(error);
     }

@@ -294,8 +294,8 @@ public final class RegionPeer {
     }
 
     /**
-     * Queries the Raft group. Returns the fallback if it is not running, or only a leader can
-     * answer.
+     * Queries the Raft group. Returns the fallback if it is not running, or if the query needs a
+     * leader.
      */
     public <T> T query(Function<RaftGroup<?>, T> query, T fallback) {
         RaftGroup<ApplyResult> running = group;

@@ -127,6 +127,11 @@ public final class RegionProposer {
         drainingTransactions = value;
     }
 
+    /** Returns whether this leader is logging a split or merge. */
+    public boolean isDrainingTransactions() {
+        return drainingTransactions;
+    }
+
     /** Rejects new proposals until {@link #resume}. The result completes when none is in flight. */
     public CompletableFuture<Void> pause() {
         return pendingProposals.pause();

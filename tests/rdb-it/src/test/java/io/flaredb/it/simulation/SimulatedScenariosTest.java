@@ -391,4 +391,27 @@ class SimulatedScenariosTest {
                     assertThat(cluster.replicas()).hasSize(1);
                 });
     }
+
+    @Test
+    void pdDoesNotProtectAPrefixWhoseSplitIsLoggedButNotApplied() {
+        simulate(
+                3,
+                () -> {
+                    pauseSchedulers();
+                    var groups =
+                            cluster.replicas().stream()
+                                    .flatMap(each -> SimulatedCluster.groupOf(each).stream())
+                                    .toList();
+                    cluster.observe((_, transition) -> {
+                        if (transition.state().name().equals("SPLITTING")) {
+                            groups.forEach(group -> group.stallApply(70 * SECOND));
+                        }
+                    });
+                    var split = split("a/m");
+                    cluster.world.run(64 * SECOND);
+
+                    assertThatThrownBy(() -> protect("a")).hasMessageContaining("is in progress");
+                    complete(split);
+                });
+    }
 }
