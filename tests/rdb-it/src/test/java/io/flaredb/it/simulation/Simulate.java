@@ -13,6 +13,8 @@ public final class Simulate {
      * seconds.
      */
     public static void main(String[] args) {
+        System.setProperty("slf4j.provider", "org.slf4j.jul.JULServiceProvider"); // see FailureLog
+        System.setProperty("slf4j.internal.verbosity", "WARN");
         LogManager.getLogManager().reset(); // removes the console handler
 
         long first = Long.parseLong(args[0]);

@@ -2,7 +2,9 @@ package io.flaredb.it.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.server.control.ControlLoop;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -57,5 +59,25 @@ class SimulatedSeedsTest {
         } finally {
             other.destroyForcibly();
         }
+    }
+
+    @Test
+    void failsIfAControlEventThrows() {
+        World run =
+                SimulationRun.inNewWorld(
+                        1,
+                        world -> {
+                            var loop =
+                                    new ControlLoop(
+                                            new SimulatedProcess(world, "store"),
+                                            "control",
+                                            _ -> {});
+                            loop.execute(() -> {
+                                throw new IllegalStateException("planted");
+                            });
+                            world.run(World.SECOND);
+                        });
+
+        assertThat(run.violation()).contains("planted");
     }
 }
