@@ -26,6 +26,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -42,7 +43,7 @@ class InboundMemoryLimiterTest {
 
     private final GatedService slow = new GatedService();
     private final AtomicInteger received = new AtomicInteger();
-    private volatile Duration maxWait = Duration.ZERO;
+    private volatile @Nullable Duration maxWait;
     private RpcServer server;
     private ManagedChannel client;
 
