@@ -1,6 +1,8 @@
 package io.flaredb.rpc;
 
 import com.google.protobuf.Message;
+import io.flaredb.rpc.decoding.BoundedDecoder;
+import io.flaredb.rpc.decoding.DecodingLimits;
 import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.grpc.BindableService;
 import io.grpc.KnownLength;

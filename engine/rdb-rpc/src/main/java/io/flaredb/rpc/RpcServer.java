@@ -9,6 +9,10 @@ import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.MessageAccessInterceptor;
 import io.flaredb.rpc.auth.PeerCertificate;
+import io.flaredb.rpc.connection.ConnectionLimiter;
+import io.flaredb.rpc.connection.PeerConnectionMover;
+import io.flaredb.rpc.connection.TlsConnectionGuard;
+import io.flaredb.rpc.decoding.BoundedDecoder;
 import io.flaredb.rpc.memory.InboundMemoryLimiter;
 import io.flaredb.rpc.monitor.LagMonitor;
 import io.flaredb.rpc.monitor.RpcMetrics;
@@ -225,7 +229,9 @@ public final class RpcServer implements AutoCloseable {
         HealthReporter health = new HealthReporter(environment.clock()::nanoTime);
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
-        TlsConnectionGuard tls = TlsConnectionGuard.of(environment);
+        TlsConnectionGuard tls =
+                TlsConnectionGuard.of(
+                        environment.serverCredentials(), environment.accessControl().audit());
         NettyServerBuilder builder =
                 newBuilder(
                                 address,
@@ -283,7 +289,7 @@ public final class RpcServer implements AutoCloseable {
             throw CannotListenException.of(address, e);
         }
         if (tls != null) {
-            tls.start(loops);
+            tls.start(loops.group());
         }
         environment.readiness().add(health::problems);
         if (!environment.condition().equals(ServerCondition.UNMONITORED)) {

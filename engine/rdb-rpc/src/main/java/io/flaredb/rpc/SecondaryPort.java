@@ -4,6 +4,10 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.PeerCertificate;
+import io.flaredb.rpc.connection.ConnectionLimiter;
+import io.flaredb.rpc.connection.ProtocolSniffer;
+import io.flaredb.rpc.connection.TlsConnectionGuard;
+import io.flaredb.rpc.decoding.DecodingLimits;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
@@ -154,7 +158,8 @@ public final class SecondaryPort implements AutoCloseable {
             throw CannotListenException.of(listen, e);
         }
         address = listen.withPort(server.getPort());
-        certificateChecks = tls != null && needsCertificate ? tls.start(primary.loops()) : null;
+        certificateChecks =
+                tls != null && needsCertificate ? tls.start(primary.loops().group()) : null;
     }
 
     private void onAccepted(Channel channel) {

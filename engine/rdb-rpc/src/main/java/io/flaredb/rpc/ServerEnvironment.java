@@ -1,10 +1,13 @@
 package io.flaredb.rpc;
 
 import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.connection.ConnectionLimits;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ReadinessRegistry;
 import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.rpc.time.TimeSource;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;

@@ -2,6 +2,7 @@ package io.flaredb.rpc;
 
 import com.google.protobuf.Empty;
 import io.flaredb.rpc.auth.AccessRule;
+import io.flaredb.rpc.connection.ProtocolSniffer;
 import io.grpc.HandlerRegistry;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;

@@ -6,6 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.rpc.connection.ConnectionLimiter;
+import io.flaredb.rpc.connection.ConnectionLimits;
+import io.flaredb.rpc.time.TimeSource;
 import io.grpc.CallOptions;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;

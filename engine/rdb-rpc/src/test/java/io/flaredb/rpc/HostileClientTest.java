@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.rpc.connection.ConnectionLimiter;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.BindableService;
 import io.grpc.CallOptions;

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.memory.InboundCall;
+import io.flaredb.rpc.time.TimeSource;
 import io.grpc.CallOptions;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.ManagedChannel;

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.TlsFailure;
 import io.flaredb.rpc.address.OneShotCall;
+import io.flaredb.rpc.connection.TlsConnectionGuard;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
 import io.grpc.CallOptions;

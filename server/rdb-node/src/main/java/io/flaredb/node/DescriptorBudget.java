@@ -2,7 +2,7 @@ package io.flaredb.node;
 
 import com.sun.management.UnixOperatingSystemMXBean;
 import io.flaredb.bytes.internal.HeapBudget;
-import io.flaredb.rpc.ConnectionLimits;
+import io.flaredb.rpc.connection.ConnectionLimits;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import java.lang.management.ManagementFactory;
 import java.util.Optional;

@@ -3,7 +3,7 @@ package io.flaredb.node;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.node.DescriptorBudget.Servers;
-import io.flaredb.rpc.ConnectionLimits;
+import io.flaredb.rpc.connection.ConnectionLimits;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;

@@ -4,7 +4,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.raft.GroupState;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionPeer;

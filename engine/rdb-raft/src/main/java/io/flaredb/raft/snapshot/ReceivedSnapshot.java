@@ -2,7 +2,7 @@ package io.flaredb.raft.snapshot;
 
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.SnapshotLocation;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.meta.ApplyState;

@@ -9,7 +9,7 @@ import io.flaredb.proto.raft.RegionTrailer;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.transport.SnapshotSource;
-import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.flaredb.proto.raft.FrameType;
-import io.flaredb.rpc.BoundedDecoder;
+import io.flaredb.rpc.decoding.BoundedDecoder;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.ErrorResponse;

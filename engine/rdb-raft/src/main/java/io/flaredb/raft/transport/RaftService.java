@@ -13,7 +13,7 @@ import io.flaredb.raft.scheduler.BatchingExecutor;
 import io.flaredb.raft.scheduler.LimitedExecutor;
 import io.flaredb.raft.scheduler.RaftScheduler;
 import io.flaredb.rpc.InboundProgress;
-import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.rpc.Connection;
 import io.flaredb.shaded.jraft.rpc.RpcContext;

@@ -13,7 +13,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.util.JsonFormat;
 import io.flaredb.etcd.mvcc.EtcdException;
-import io.flaredb.rpc.BoundedDecoder;
+import io.flaredb.rpc.decoding.BoundedDecoder;
 import io.grpc.Status;
 import java.nio.charset.StandardCharsets;
 import java.util.regex.Pattern;

@@ -5,7 +5,7 @@ import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
-import io.flaredb.rpc.BoundedDecoder;
+import io.flaredb.rpc.decoding.BoundedDecoder;
 import io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 

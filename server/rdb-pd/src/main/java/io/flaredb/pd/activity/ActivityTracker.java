@@ -9,7 +9,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.StoreTraffic;
 import io.flaredb.proto.pd.TrafficRates;
 import io.flaredb.proto.pd.TrafficSample;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;

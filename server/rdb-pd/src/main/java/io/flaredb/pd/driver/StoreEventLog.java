@@ -5,7 +5,7 @@ import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.StoreState;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;

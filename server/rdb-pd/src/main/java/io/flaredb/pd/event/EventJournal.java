@@ -6,7 +6,7 @@ import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;

@@ -9,7 +9,7 @@ import io.flaredb.pd.schedule.Step;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreLifecycle;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
 import java.util.List;

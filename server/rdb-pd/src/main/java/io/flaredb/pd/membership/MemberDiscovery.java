@@ -5,7 +5,7 @@ import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.ProbeMemberResponse;
-import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;

@@ -13,7 +13,7 @@ import io.flaredb.proto.pd.PdMemberStatus;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;

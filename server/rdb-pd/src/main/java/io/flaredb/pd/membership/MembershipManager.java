@@ -10,7 +10,7 @@ import io.flaredb.proto.pd.ListMembersResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.ProbeMemberRequest;
 import io.flaredb.proto.pd.ProbeMemberResponse;
-import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.List;

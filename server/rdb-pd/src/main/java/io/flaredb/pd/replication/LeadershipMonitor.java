@@ -5,7 +5,7 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.engine.StorageEngine;

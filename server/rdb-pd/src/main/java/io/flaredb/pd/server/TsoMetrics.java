@@ -2,8 +2,8 @@ package io.flaredb.pd.server;
 
 import io.flaredb.proto.pd.GetTsoResponse;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.time.TimeSource;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Timer;
 import java.util.concurrent.TimeUnit;

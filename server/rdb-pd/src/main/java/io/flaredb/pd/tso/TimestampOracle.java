@@ -2,7 +2,7 @@ package io.flaredb.pd.tso;
 
 import static java.lang.Long.compareUnsigned;
 
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;

@@ -11,7 +11,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
 import io.flaredb.proto.pd.TrafficSample;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;

@@ -13,7 +13,7 @@ import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;

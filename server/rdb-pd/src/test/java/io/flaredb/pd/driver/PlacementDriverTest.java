@@ -14,7 +14,7 @@ import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.StorageOptions;

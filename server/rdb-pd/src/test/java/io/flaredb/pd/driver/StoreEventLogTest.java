@@ -8,7 +8,7 @@ import io.flaredb.pd.event.EventJournal;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.StoreLifecycle;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;

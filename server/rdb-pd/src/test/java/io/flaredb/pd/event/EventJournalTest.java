@@ -8,7 +8,7 @@ import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;

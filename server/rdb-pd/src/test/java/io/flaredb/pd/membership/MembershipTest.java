@@ -31,7 +31,7 @@ import io.flaredb.proto.pd.TransferPdLeaderRequest;
 import io.flaredb.proto.tunnel.OpenTunnelRequest;
 import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;

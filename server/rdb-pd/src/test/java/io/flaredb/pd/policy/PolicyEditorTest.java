@@ -13,7 +13,7 @@ import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.auth.PushPolicyRequest;
 import io.flaredb.proto.auth.Role;
 import io.flaredb.proto.auth.Token;
-import io.flaredb.rpc.BoundedDecoder;
+import io.flaredb.rpc.decoding.BoundedDecoder;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;

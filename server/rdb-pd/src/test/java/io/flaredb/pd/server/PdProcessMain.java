@@ -2,7 +2,7 @@ package io.flaredb.pd.server;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.io.IOException;
 import java.nio.file.Path;
 

@@ -13,7 +13,7 @@ import io.flaredb.proto.pd.RegionHeartbeatBatch;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.nio.file.Path;

@@ -13,7 +13,7 @@ import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;

@@ -2,8 +2,8 @@ package io.flaredb.server.admission;
 
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
-import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;

@@ -2,7 +2,7 @@ package io.flaredb.server.apply;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvStateMachine;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;

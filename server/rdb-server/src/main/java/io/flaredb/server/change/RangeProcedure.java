@@ -4,7 +4,7 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupState;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;

@@ -1,9 +1,9 @@
 package io.flaredb.server.checkpoint;
 
 import io.flaredb.proto.pd.PdCheckpoint;
-import io.flaredb.rpc.LogRateLimiter;
-import io.flaredb.rpc.TaskScheduler;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.storage.StorageException;
 import java.nio.file.Path;
 import java.time.Duration;

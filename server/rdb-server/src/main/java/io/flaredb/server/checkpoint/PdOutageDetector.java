@@ -1,7 +1,7 @@
 package io.flaredb.server.checkpoint;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
 import java.time.Duration;

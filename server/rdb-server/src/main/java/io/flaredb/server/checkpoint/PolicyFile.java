@@ -2,9 +2,9 @@ package io.flaredb.server.checkpoint;
 
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.PushPolicyRequest;
-import io.flaredb.rpc.LogRateLimiter;
-import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.StorageException;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicBoolean;

@@ -1,7 +1,7 @@
 package io.flaredb.server.clock;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;

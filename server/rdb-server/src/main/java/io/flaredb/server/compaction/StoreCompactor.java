@@ -1,7 +1,7 @@
 package io.flaredb.server.compaction;
 
 import io.flaredb.raft.group.RaftHost;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;

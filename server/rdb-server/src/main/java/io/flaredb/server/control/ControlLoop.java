@@ -1,8 +1,8 @@
 package io.flaredb.server.control;
 
 import io.flaredb.net.flow.Futures;
-import io.flaredb.rpc.LogRateLimiter;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;

@@ -4,7 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;

@@ -1,7 +1,7 @@
 package io.flaredb.server.heartbeat;
 
 import io.flaredb.raft.RaftPeer;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;

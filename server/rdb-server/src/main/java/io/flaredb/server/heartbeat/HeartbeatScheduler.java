@@ -1,6 +1,6 @@
 package io.flaredb.server.heartbeat;
 
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.placement.PdException;
 import java.time.Duration;
 import java.util.concurrent.RejectedExecutionException;

@@ -2,7 +2,7 @@ package io.flaredb.server.heartbeat;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;

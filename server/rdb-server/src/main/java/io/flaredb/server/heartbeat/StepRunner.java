@@ -2,7 +2,7 @@ package io.flaredb.server.heartbeat;
 
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.change.ConfChangeCoordinator;
 import io.flaredb.server.change.RangeChangeCoordinator;
 import io.flaredb.server.region.RegionException;

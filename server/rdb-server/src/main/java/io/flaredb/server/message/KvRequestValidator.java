@@ -13,7 +13,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.Reservation;
 import io.flaredb.proto.kv.ScannedRange;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.transaction.CommitPlan;
 import io.flaredb.storage.RawEntry;

@@ -3,7 +3,7 @@ package io.flaredb.server.placement;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;

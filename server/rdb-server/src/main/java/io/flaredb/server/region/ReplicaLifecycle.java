@@ -4,7 +4,7 @@ import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.log.RaftLogEditor;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.control.Procedure;

@@ -7,7 +7,7 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.raft.RaftOutcomeUnknownException;
-import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;

@@ -1,8 +1,8 @@
 package io.flaredb.server.request;
 
-import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import java.util.Locale;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;

@@ -7,7 +7,7 @@ import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetLostStoresResponse;
 import io.flaredb.proto.region.GetReplicaStatesRequest;
 import io.flaredb.proto.region.GetReplicaStatesResponse;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.recovery.BanDetector;
 import io.flaredb.server.recovery.RegionRecoverer;

@@ -1,7 +1,7 @@
 package io.flaredb.server.stall;
 
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.rpc.LogBurstLimiter;
+import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.LeaderTransfer;
 import io.flaredb.server.control.ControlLoop;

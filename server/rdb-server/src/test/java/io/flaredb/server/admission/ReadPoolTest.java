@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.rpc.TaskScheduler;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
 import java.util.List;

@@ -3,7 +3,7 @@ package io.flaredb.server.apply;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.snapshot.RegionChecksum;

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.proto.pd.PdCheckpoint;
-import io.flaredb.rpc.TaskScheduler;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.storage.DataCorruptionException;
 import java.io.IOException;
 import java.nio.file.Files;

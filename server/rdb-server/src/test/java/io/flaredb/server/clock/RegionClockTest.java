@@ -2,7 +2,7 @@ package io.flaredb.server.clock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;

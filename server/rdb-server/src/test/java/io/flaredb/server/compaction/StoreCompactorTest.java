@@ -11,7 +11,7 @@ import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.region.CompactRequest;
 import io.flaredb.proto.region.CompactResponse;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;

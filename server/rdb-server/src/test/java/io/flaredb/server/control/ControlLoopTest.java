@@ -3,7 +3,7 @@ package io.flaredb.server.control;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;

@@ -9,7 +9,7 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.region.DirectTransfers;

@@ -19,7 +19,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;

@@ -2,7 +2,7 @@ package io.flaredb.server.stall;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.admission.ReadPool;
 import java.util.ArrayDeque;

@@ -2,7 +2,7 @@ package io.flaredb.compare.micro;
 
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.pd.tso.TimestampOracle;
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.openjdk.jmh.annotations.Benchmark;

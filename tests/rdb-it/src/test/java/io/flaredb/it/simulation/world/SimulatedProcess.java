@@ -1,6 +1,6 @@
 package io.flaredb.it.simulation.world;
 
-import io.flaredb.rpc.TaskScheduler;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;

@@ -4,7 +4,7 @@ import com.google.common.base.Throwables;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.raft.RaftFailure;
-import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.placement.PdException;

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.logging;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.decoding;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;

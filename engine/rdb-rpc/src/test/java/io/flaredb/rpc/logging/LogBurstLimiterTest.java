@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.logging;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.connection;
 
 /**
  * The maximum number of incoming connections of one server.

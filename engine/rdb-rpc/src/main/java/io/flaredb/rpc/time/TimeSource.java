@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.time;
 
 import java.util.function.LongSupplier;
 

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.connection;
 
 import io.grpc.netty.shaded.io.grpc.netty.ProtocolNegotiationEvent;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * for HTTP/1. gRPC stays idle until it receives its negotiation event, which this handler holds
  * back. Confined to the connection's event loop.
  */
-final class ProtocolSniffer extends ByteToMessageDecoder {
+public final class ProtocolSniffer extends ByteToMessageDecoder {
     /** "PRI ", which is not a method of HTTP/1. */
     private static final int HTTP2_START = 0x5052_4920;
 
@@ -29,7 +29,7 @@ final class ProtocolSniffer extends ByteToMessageDecoder {
     /**
      * @param timeout the time in which the first bytes must arrive
      */
-    ProtocolSniffer(Duration timeout, Supplier<List<ChannelHandler>> http1) {
+    public ProtocolSniffer(Duration timeout, Supplier<List<ChannelHandler>> http1) {
         this.timeout = timeout;
         this.http1 = http1;
     }

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.logging;
 
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.decoding;
 
 import com.google.protobuf.Message;
 import io.grpc.CallOptions;

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.connection;
 
 import io.flaredb.net.connect.PeerMarker;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
@@ -16,7 +16,7 @@ import java.util.List;
  * binds its timers to a loop, so this handler holds back the events that start gRPC until then.
  * Confined to the connection's current loop.
  */
-final class PeerConnectionMover extends ByteToMessageDecoder {
+public final class PeerConnectionMover extends ByteToMessageDecoder {
     private static final int PREFACE_BYTES = 24;
     private static final int SETTINGS_OFFSET = PREFACE_BYTES + Http2CodecUtil.FRAME_HEADER_LENGTH;
 
@@ -27,7 +27,7 @@ final class PeerConnectionMover extends ByteToMessageDecoder {
     private final List<Object> heldEvents = new ArrayList<>();
     private boolean isMoving;
 
-    PeerConnectionMover(EventLoopGroup peerLoops) {
+    public PeerConnectionMover(EventLoopGroup peerLoops) {
         this.peerLoops = peerLoops;
     }
 

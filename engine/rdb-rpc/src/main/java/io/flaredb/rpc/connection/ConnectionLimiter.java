@@ -1,8 +1,9 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.connection;
 
 import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.net.connect.UserAgents;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.memory.AnonymousTrafficLimiter;
 import io.flaredb.rpc.memory.FairMemoryPool;
 import io.flaredb.rpc.memory.FairMemoryPool.Reservation;
@@ -59,15 +60,14 @@ import org.slf4j.LoggerFactory;
  *       still served.
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
  *       the new connection is closed before the next one is accepted.
- *   <li>A connection that stays pending is closed after a timeout, except on a {@link
- *       SecondaryPort}.
+ *   <li>A connection that stays pending is closed after a timeout, except on a secondary port.
  * </ul>
  *
  * <p>Thread-safe.
  */
-final class ConnectionLimiter {
+public final class ConnectionLimiter {
     /** The time in which a new connection can make its first call without being replaced. */
-    static final Duration MIN_PENDING_TIME = Duration.ofMillis(250);
+    public static final Duration MIN_PENDING_TIME = Duration.ofMillis(250);
 
     /** Replaced connections close asynchronously, so this many may exceed the total limit. */
     private static final int MAX_CLOSING = 4;
@@ -118,7 +118,7 @@ final class ConnectionLimiter {
      * @param firstCallTimeout how long a connection may stay pending
      * @param authenticates whether the server authenticates its callers
      */
-    ConnectionLimiter(
+    public ConnectionLimiter(
             ConnectionLimits limits,
             long anonymousBytes,
             Duration firstCallTimeout,
@@ -139,30 +139,30 @@ final class ConnectionLimiter {
      * @param onAccepted receives each accepted connection before any of its input is read
      * @param needsFirstCall whether a connection that stays pending is closed after the timeout
      */
-    ChannelFactory<ServerChannel> listenChannels(
+    public ChannelFactory<ServerChannel> listenChannels(
             Consumer<Channel> onAccepted, boolean needsFirstCall) {
         return () -> new ListenChannel(onAccepted, needsFirstCall);
     }
 
-    ServerTransportFilter lookup() {
+    public ServerTransportFilter lookup() {
         return new ConnectionLookup();
     }
 
     /** Returns the interceptor that must run directly after authentication. */
-    ServerInterceptor admission() {
+    public ServerInterceptor admission() {
         return new CallAdmission();
     }
 
     /**
      * Returns the channel of a transport that has passed {@link #lookup}, or null if it is closed.
      */
-    static @Nullable Channel channelOf(Attributes transport) {
+    public static @Nullable Channel channelOf(Attributes transport) {
         Connection connection = transport.get(CONNECTION);
         return connection == null ? null : connection.channel;
     }
 
     /** Publishes the numbers of open and rejected connections, tagged with the server's address. */
-    void registerMetrics(MeterRegistry registry, String address) {
+    public void registerMetrics(MeterRegistry registry, String address) {
         for (State state : List.of(State.PENDING, State.CLIENT, State.STORE)) {
             Gauge.builder("flaredb.connections", this, limiter -> limiter.count(state))
                     .description("Open gRPC connections")
@@ -258,8 +258,8 @@ final class ConnectionLimiter {
         return maxSlots > 0 && slot.tryResize(1, maxSlots) ? slot : null;
     }
 
-    /** See {@link RpcServer#tryAcquireClientSlot}. */
-    synchronized @Nullable Runnable tryAcquireClientSlot(
+    /** See {@code RpcServer.tryAcquireClientSlot}. */
+    public synchronized @Nullable Runnable tryAcquireClientSlot(
             CallerIdentity caller, Attributes transport, Runnable onEvicted) {
         Connection connection = transport.get(CONNECTION);
         Reservation slot = connection == null ? null : reserveSlot(caller, connection, onEvicted);

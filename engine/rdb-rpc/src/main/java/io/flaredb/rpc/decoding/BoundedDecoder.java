@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.decoding;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
@@ -79,7 +79,7 @@ public final class BoundedDecoder<M extends Message> {
     }
 
     /** Returns a decoder for the messages of a generated gRPC method. */
-    static BoundedDecoder<Message> forMarshaller(Marshaller<?> marshaller) {
+    public static BoundedDecoder<Message> forMarshaller(Marshaller<?> marshaller) {
         if (marshaller instanceof PrototypeMarshaller<?> protobuf
                 && protobuf.getMessagePrototype() instanceof Message prototype) {
             return of(prototype);
@@ -114,7 +114,7 @@ public final class BoundedDecoder<M extends Message> {
      *
      * @param admission receives the number of fields before they are allocated, and may throw
      */
-    M decode(InputStream message, IntConsumer admission) throws IOException {
+    public M decode(InputStream message, IntConsumer admission) throws IOException {
         int size = message.available();
         byte[] buffer = buffer(size);
         if (message.readNBytes(buffer, 0, size) != size || message.read() != -1) {

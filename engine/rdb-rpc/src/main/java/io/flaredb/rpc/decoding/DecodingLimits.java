@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.decoding;
 
 /**
  * The limits for decoding one request.

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.connection;
 
 import com.google.common.base.Throwables;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
@@ -7,6 +7,7 @@ import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.net.tls.TlsMaterial;
 import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.logging.LogRateLimiter;
 import io.grpc.ServerCredentials;
 import io.grpc.Status;
 import io.grpc.TlsServerCredentials;
@@ -42,6 +43,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
@@ -59,9 +61,9 @@ import org.slf4j.LoggerFactory;
  * shortly before the certificate expires, and when its CA is no longer trusted. The peer then
  * reconnects with its current certificate. Thread-safe.
  */
-final class TlsConnectionGuard {
+public final class TlsConnectionGuard {
     /** How long before a certificate's expiry its connections are closed. */
-    static final Duration EXPIRY_MARGIN = Duration.ofSeconds(15);
+    public static final Duration EXPIRY_MARGIN = Duration.ofSeconds(15);
 
     /** How long calls may continue on a connection that is being closed. */
     private static final Duration GRACE = Duration.ofSeconds(3);
@@ -77,7 +79,7 @@ final class TlsConnectionGuard {
     private final Set<Peer> peers = ConcurrentHashMap.newKeySet();
     private final LogRateLimiter warnings = new LogRateLimiter();
 
-    TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
+    public TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
         this.files = files;
         this.source = credentials;
         this.credentials =
@@ -87,18 +89,18 @@ final class TlsConnectionGuard {
     }
 
     /** Returns a guard, or null if the server's credentials do not come from {@link TlsFiles}. */
-    static @Nullable TlsConnectionGuard of(ServerEnvironment environment) {
-        if (environment.serverCredentials() instanceof TlsServerCredentials tls) {
+    public static @Nullable TlsConnectionGuard of(ServerCredentials credentials, AuditLog audit) {
+        if (credentials instanceof TlsServerCredentials tls) {
             TlsFiles files = TlsFiles.sourceOf(tls);
             if (files != null) {
-                return new TlsConnectionGuard(files, tls, environment.accessControl().audit());
+                return new TlsConnectionGuard(files, tls, audit);
             }
         }
         return null;
     }
 
     /** Returns the credentials that the server must use. */
-    ServerCredentials credentials() {
+    public ServerCredentials credentials() {
         return credentials;
     }
 
@@ -106,7 +108,7 @@ final class TlsConnectionGuard {
      * Returns a context for a port that serves gRPC and HTTP/1.1. It prefers the latter, because
      * gRPC clients offer only HTTP/2, and other clients offer both.
      */
-    SslContext newContextWithHttp1() {
+    public SslContext newContextWithHttp1() {
         return serverContext(
                 source, ApplicationProtocolNames.HTTP_1_1, ApplicationProtocolNames.HTTP_2);
     }
@@ -159,14 +161,14 @@ final class TlsConnectionGuard {
      *
      * @param onHandshake runs after a successful handshake, before gRPC learns of it
      */
-    void add(Channel channel, Runnable onHandshake) {
+    public void add(Channel channel, Runnable onHandshake) {
         channel.pipeline().addFirst(new HandshakeObserver(onHandshake));
     }
 
     /** Checks the connections periodically until the event loops close. */
     @CanIgnoreReturnValue
-    Future<?> start(EventLoops loops) {
-        return loops.group().scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS);
+    public Future<?> start(ScheduledExecutorService loops) {
+        return loops.scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS);
     }
 
     private void closeOutdated() {

@@ -1,4 +1,4 @@
-package io.flaredb.rpc;
+package io.flaredb.rpc.connection;
 
 import static java.util.Objects.requireNonNull;
 
