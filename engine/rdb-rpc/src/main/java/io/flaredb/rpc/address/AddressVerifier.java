@@ -41,6 +41,7 @@ public final class AddressVerifier {
     private static final Duration IDENTIFY_TIMEOUT = Duration.ofSeconds(3);
     private static final Duration CHECK_TIMEOUT = IDENTIFY_TIMEOUT.plusSeconds(2);
     private static final long RETRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final int MAX_TIMED_OUT_CHECKS = 20; // one minute
     private static final int MAX_CHECKS_IN_FLIGHT = 16;
     private static final int MAX_ADDRESS_LENGTH = 260;
     private static final String OTHER_SERVER = "another server responds there";
@@ -60,15 +61,22 @@ public final class AddressVerifier {
     }
 
     /**
-     * Repeats {@link #findProblem} until it finds none.
+     * Repeats {@link #findProblem} until it finds none. A check without a response may only show
+     * that a server is busy, so it is repeated for a minute regardless of the timeout, unless that
+     * is zero.
      *
      * @throws AdvertisedAddressException if a problem remains after the timeout
      * @throws CancellationException if the thread is interrupted. The interrupt flag is cleared.
      */
     public void verify(ServerAddress address, List<HostAndPort> peers, Duration timeout) {
         long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        int spareChecks = timeout.isZero() ? 0 : MAX_TIMED_OUT_CHECKS;
         String problem;
         while ((problem = findProblem(address, peers)) != null) {
+            if (problem.contains(OneShotCall.NO_RESPONSE) && spareChecks > 0) {
+                spareChecks--;
+                continue;
+            }
             if (System.nanoTime() - deadlineNanos >= 0) {
                 throw new AdvertisedAddressException(problem);
             }

@@ -24,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  * @param <R> the response type
  */
 public final class OneShotCall<R> {
+    static final String NO_RESPONSE = "no response";
+
     private final HostAndPort address;
     private final CompletableFuture<R> response = new CompletableFuture<>();
 
@@ -103,7 +105,7 @@ public final class OneShotCall<R> {
             return reason;
         }
         return status.getCode() == Status.Code.DEADLINE_EXCEEDED
-                ? "no response"
+                ? NO_RESPONSE
                 : status.getCode() + " " + status.getDescription();
     }
 }

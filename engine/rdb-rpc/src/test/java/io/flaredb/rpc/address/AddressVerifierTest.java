@@ -2,6 +2,7 @@ package io.flaredb.rpc.address;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.AddressProbeGrpc;
@@ -19,6 +20,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -71,6 +73,26 @@ class AddressVerifierTest {
     }
 
     @Test
+    void repeatsACheckThatTimesOutBeyondTheRetryTimeout() {
+        HostAndPort slowPeer = peerThatReports("no response", "no response", "no response", "");
+
+        assertThatNoException()
+                .isThrownBy(() ->
+                        verifier.verify(
+                                ServerAddress.of(self), List.of(slowPeer), Duration.ofMillis(1)));
+    }
+
+    @Test
+    void rejectsAnAddressThatNeverResponds() {
+        List<HostAndPort> peers = List.of(peerThatReports("no response"));
+
+        assertThatExceptionOfType(AdvertisedAddressException.class)
+                .isThrownBy(
+                        () -> verifier.verify(ServerAddress.of(self), peers, Duration.ofMillis(1)))
+                .withMessageContaining("no response");
+    }
+
+    @Test
     void withoutPeersRejectsOnlyWhatNatCannotExplain() {
         HostAndPort other = serve(new AddressVerifier(PLAINTEXT).service());
         List<HostAndPort> sameProcess = List.of(other);
@@ -98,12 +120,15 @@ class AddressVerifierTest {
     }
 
     /** Stands for a server in another network, whose view differs from this process's. */
-    private HostAndPort peerThatReports(String problem) {
+    private HostAndPort peerThatReports(String... problems) {
+        AtomicInteger calls = new AtomicInteger();
         return serve(
                 new AddressProbeGrpc.AddressProbeImplBase() {
                     @Override
                     public void checkAddress(
                             CheckAddressRequest request, StreamObserver<CheckAddressResponse> out) {
+                        String problem =
+                                problems[Math.min(calls.getAndIncrement(), problems.length - 1)];
                         out.onNext(CheckAddressResponse.newBuilder().setProblem(problem).build());
                         out.onCompleted();
                     }
