@@ -22,6 +22,7 @@ final class MembershipFault implements Fault {
         int first = random.nextInt(cluster.regions());
         int times = random.nextInt(1, 3);
         int done = 0;
+        String failure = "";
         for (int i = 0; i < times; i++) {
             try {
                 ReplicaPlacement placement = cluster.placement();
@@ -30,10 +31,10 @@ final class MembershipFault implements Fault {
                 cluster.operator().cluster().addPeer(region.id(), joining.node().storeId());
                 done++;
             } catch (FlareDbException | java.util.NoSuchElementException e) {
-                // A concurrent fault prevented the change.
+                failure = "; " + e; // a concurrent fault or scheduler step
             }
         }
-        return new Injection("added %d of %d replicas".formatted(done, times), done > 0);
+        return new Injection("added %d of %d replicas".formatted(done, times) + failure, done > 0);
     }
 
     @Override
