@@ -10,6 +10,7 @@ import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.watch.CatchUpReader;
 import io.flaredb.server.watch.WatchRejectedException;
@@ -85,7 +86,7 @@ public final class EtcdWatchStream {
         this.catchUp = dispatcher.catchUp();
         this.largeRevisions = dispatcher.largeRevisions();
         this.sink = sink;
-        this.wake = dispatcher.loop().coalescing(this::schedule);
+        this.wake = new CoalescingTrigger(dispatcher.loop(), this::schedule);
         this.watchers = new WatcherRegistry(dispatcher.resources().admission(), caller);
     }
 

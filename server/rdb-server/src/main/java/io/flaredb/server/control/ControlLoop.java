@@ -2,6 +2,7 @@ package io.flaredb.server.control;
 
 import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.List;
@@ -15,7 +16,6 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -42,7 +42,8 @@ public final class ControlLoop implements Executor, AutoCloseable {
     private final LogRateLimiter failureLog = new LogRateLimiter();
     private final Set<CompletableFuture<?>> submitted = ConcurrentHashMap.newKeySet();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
-    private final Runnable recheck = coalesced(() -> waiters.forEach(Waiter::check));
+    private final Runnable recheck =
+            new CoalescingTrigger(this, () -> waiters.forEach(Waiter::check));
     private final AtomicLong handledEvents = new AtomicLong();
     private volatile Consumer<Procedure.Transition> observer = each -> log.debug("{}", each);
     private volatile boolean closed;
@@ -96,19 +97,6 @@ public final class ControlLoop implements Executor, AutoCloseable {
     public Future<?> repeat(Duration delay, Runnable event) {
         return thread.scheduleWithFixedDelay(
                 () -> handle(event), delay.toNanos(), delay.toNanos(), TimeUnit.NANOSECONDS);
-    }
-
-    /** Returns a trigger that queues an event, unless it is already queued. */
-    public Runnable coalesced(Runnable event) {
-        AtomicBoolean queued = new AtomicBoolean();
-        return () -> {
-            if (queued.compareAndSet(false, true)) {
-                execute(() -> {
-                    queued.set(false);
-                    event.run();
-                });
-            }
-        };
     }
 
     private void handle(Runnable event) {

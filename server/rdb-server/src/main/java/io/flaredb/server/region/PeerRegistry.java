@@ -12,6 +12,7 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
@@ -93,7 +94,7 @@ public final class PeerRegistry {
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
         this.loop = loop;
-        this.reportChanges = loop.coalesced(this::deliverChanges);
+        this.reportChanges = new CoalescingTrigger(loop, this::deliverChanges);
         this.elapsed = new ElapsedClock(clock);
         this.engine = engine;
         this.storeId = storeId;

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.history.HistoryEvent;
 import io.flaredb.server.history.HistoryPage;
@@ -225,7 +226,7 @@ final class WatchDispatcher {
         if (region == null) {
             region = new RegionWatchers(tenure);
             regions.put(tenure, region);
-            region.peer().history().setListener(loop.coalescing(region::dispatch));
+            region.peer().history().setListener(new CoalescingTrigger(loop, region::dispatch));
         }
         region.dispatch();
         return region;
@@ -263,8 +264,8 @@ final class WatchDispatcher {
     private final class Stream implements WatchStream, CatchUpReader.Subscriber<HistoryPosition> {
         private final Subscription subscription;
         private final WatchSink sink;
-        private final Runnable wake = loop.coalescing(this::schedule);
-        private final Runnable cancel = loop.coalescing(this::release);
+        private final Runnable wake = new CoalescingTrigger(loop, this::schedule);
+        private final Runnable cancel = new CoalescingTrigger(loop, this::release);
         private @Nullable Watcher watcher; // null until the watch is established
 
         /** Ends the stream once the client has the changes that this replica has cached. */

@@ -5,7 +5,6 @@ import java.time.Duration;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -44,21 +43,6 @@ public final class WatchLoop implements Executor {
             Thread running = thread;
             LockSupport.unpark(running == null ? start() : running);
         }
-    }
-
-    /** Returns a trigger that queues a task unless that task is already waiting. */
-    public Runnable coalescing(Runnable task) {
-        AtomicBoolean queued = new AtomicBoolean();
-        Runnable run =
-                () -> {
-                    queued.set(false);
-                    task.run();
-                };
-        return () -> {
-            if (queued.compareAndSet(false, true)) {
-                execute(run);
-            }
-        };
     }
 
     boolean isStarted() {

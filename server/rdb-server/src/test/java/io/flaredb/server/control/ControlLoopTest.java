@@ -3,6 +3,7 @@ package io.flaredb.server.control;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -65,7 +66,7 @@ class ControlLoopTest {
     @Test
     void queuesACoalescedEventOnce() {
         AtomicInteger runs = new AtomicInteger();
-        Runnable trigger = loop.coalesced(runs::incrementAndGet);
+        Runnable trigger = new CoalescingTrigger(loop, runs::incrementAndGet);
         loop.execute(() -> {
             trigger.run();
             trigger.run();
