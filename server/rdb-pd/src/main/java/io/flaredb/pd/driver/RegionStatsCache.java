@@ -42,7 +42,7 @@ final class RegionStatsCache {
     private record LeaderReport(
             long nanos,
             long appliedIndex,
-            boolean stepRunning,
+            boolean changeRunning,
             Size size,
             double requestRate,
             Set<Long> unresponsivePeerIds) {
@@ -53,7 +53,7 @@ final class RegionStatsCache {
                             LongMath.saturatedAdd(size.bytes, other.bytes),
                             LongMath.saturatedAdd(size.keys, other.keys));
             return new LeaderReport(
-                    nanos, appliedIndex, stepRunning, sum, requestRate, unresponsivePeerIds);
+                    nanos, appliedIndex, changeRunning, sum, requestRate, unresponsivePeerIds);
         }
     }
 
@@ -92,7 +92,7 @@ final class RegionStatsCache {
                 new LeaderReport(
                         nanoClock.getAsLong(),
                         heartbeat.getAppliedIndex(),
-                        heartbeat.getStepRunning(),
+                        heartbeat.getChangeRunning(),
                         size,
                         last == null ? 0 : averageRate(last, rates),
                         heartbeat.getRegion().getPeersList().stream()
@@ -147,7 +147,7 @@ final class RegionStatsCache {
     /** Returns whether the region has a leader that reports no change in progress. */
     boolean isUnchanging(long regionId) {
         LeaderReport report = byRegion.get(regionId);
-        return report != null && !report.stepRunning() && hasLeader(regionId);
+        return report != null && !report.changeRunning() && hasLeader(regionId);
     }
 
     /** Returns the applied index of the region's latest heartbeat, or 0 if there was none. */

@@ -31,7 +31,7 @@ record StepEvaluator(
     private static final int MAX_ADD_ATTEMPTS = 5;
 
     StepAction evaluate(Step step) {
-        if (heartbeat.getStepRunning()) {
+        if (heartbeat.getChangeRunning()) {
             return new Wait();
         }
         return switch (step) {

@@ -96,7 +96,7 @@ class StepExecutionTest {
                             .setRegion(region)
                             .setLeader(leader)
                             .setTerm(term)
-                            .setStepRunning(isBusy)
+                            .setChangeRunning(isBusy)
                             .setApproximateSizeBytes(sizeBytes)
                             .setStepError(error);
             region.getPeersList().stream()

@@ -51,7 +51,7 @@ final class StepRunner {
         long regionId = region.id().value();
         RegionHeartbeatRequest.Builder heartbeat =
                 RegionHeartbeatRequest.newBuilder()
-                        .setStepRunning(
+                        .setChangeRunning(
                                 running.contains(regionId)
                                         || region.proposer().isDrainingTransactions());
         String error = unreportedErrors.remove(regionId);
