@@ -15,11 +15,13 @@ import io.flaredb.storage.engine.RangeEstimator;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -42,6 +44,7 @@ final class AutoSplitter {
     private final RegionSizeTracker sizes;
     private final RangeChangeCoordinator rangeChanges;
     private final TimeSource clock;
+    private final Executor threads;
     private final LogRateLimiter failureLog = new LogRateLimiter();
     private final Map<RegionId, Retry> retries = new HashMap<>();
 
@@ -51,7 +54,9 @@ final class AutoSplitter {
             RangeEstimator estimator,
             RegionSizeTracker sizes,
             RangeChangeCoordinator rangeChanges,
-            TimeSource clock) {
+            TimeSource clock,
+            Executor threads) {
+        this.threads = threads;
         this.estimator = estimator;
         this.sizes = sizes;
         this.rangeChanges = rangeChanges;
@@ -59,9 +64,9 @@ final class AutoSplitter {
     }
 
     /**
-     * Tries to split the largest region that needs and allows it. Blocks to choose the key.
+     * Splits the largest region that needs and allows it. Blocks to choose the key.
      *
-     * @return false if there is no such region
+     * @return whether a region was split
      */
     CompletableFuture<Boolean> splitLargest(List<RegionPeer> led, RegionSettings settings) {
         retries.values()
@@ -74,8 +79,13 @@ final class AutoSplitter {
                         .filter(candidate -> candidate.bytes() > settings.getMaxSizeBytes())
                         .sorted(Comparator.comparingLong(Candidate::bytes).reversed())
                         .toList();
-        for (Candidate candidate : candidates) {
-            RegionPeer region = candidate.region();
+        return splitFirst(candidates.stream().map(Candidate::region).iterator(), settings);
+    }
+
+    private CompletableFuture<Boolean> splitFirst(
+            Iterator<RegionPeer> candidates, RegionSettings settings) {
+        while (candidates.hasNext()) {
+            RegionPeer region = candidates.next();
             try {
                 Bytes key = splitKey(region.range(), settings);
                 if (key != null) {
@@ -83,8 +93,14 @@ final class AutoSplitter {
                             .split(region, key, true)
                             .handle((_, failure) -> {
                                 onEnded(region, failure);
-                                return true;
-                            });
+                                return failure == null;
+                            })
+                            .thenComposeAsync(
+                                    split ->
+                                            split
+                                                    ? CompletableFuture.completedFuture(true)
+                                                    : splitFirst(candidates, settings),
+                                    threads);
                 }
                 postpone(region, FAILURE_BACKOFF);
             } catch (RuntimeException e) {

@@ -182,7 +182,9 @@ public final class HeartbeatTask implements Runnable {
         this.verifier = verifier;
         this.steps = new StepRunner(confChanges, rangeChanges, triggerHeartbeat);
         this.sizes = new RegionSizeTracker(engine, clock);
-        this.splitter = new AutoSplitter(engine.rangeEstimator(), sizes, rangeChanges, clock);
+        this.splitter =
+                new AutoSplitter(
+                        engine.rangeEstimator(), sizes, rangeChanges, clock, maintenanceThreads);
         this.lastSessionExpiryNanos = clock.nanoTime() - SESSION_EXPIRY_INTERVAL_NANOS;
         this.isStalled = isStalled;
         this.condition = environment.condition();
@@ -286,7 +288,7 @@ public final class HeartbeatTask implements Runnable {
                 });
     }
 
-    /** Returns whether it has attempted a split. */
+    /** Returns whether it has split a region. */
     private CompletableFuture<Boolean> maintain() {
         expireIdleSessionsIfDue();
         List<RegionPeer> led = regions.all().stream().filter(RegionPeer::isLeader).toList();
