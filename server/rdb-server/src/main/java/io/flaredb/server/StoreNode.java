@@ -435,8 +435,9 @@ public final class StoreNode implements AutoCloseable {
         loops.all()
                 .forEach(each ->
                         probes.add(
-                                StallProbe.ofEventLoop(each, () -> EventLoops.progressOf(each))));
-        probes.add(StallProbe.ofEventLoop(loop, loop::handledEvents));
+                                StallProbe.ofEventLoop(
+                                        "an event loop", each, () -> EventLoops.progressOf(each))));
+        probes.add(StallProbe.ofEventLoop("the control loop", loop, loop::handledEvents));
         probes.add(StallProbe.ofReadPool(readPool::backlogPosition));
         probes.add(StallProbe.ofGarbageCollector(scheduler::nanoTime));
         requireRuntime().stallDetector().start(probes);

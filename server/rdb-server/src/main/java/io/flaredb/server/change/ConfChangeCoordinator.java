@@ -24,7 +24,6 @@ import java.util.function.Supplier;
 public final class ConfChangeCoordinator {
 
     private static final long FIRST_TERM = 1;
-    private static final long FIRST_CONF_VERSION = 1;
     private static final int MAX_INITIAL_TRANSFERS = 3;
 
     private final ChangeContext context;
@@ -165,7 +164,8 @@ public final class ConfChangeCoordinator {
         Peer first = descriptor.getPeers(0);
         boolean isNew =
                 region.state().term() == FIRST_TERM
-                        && descriptor.getEpoch().getConfVersion() == FIRST_CONF_VERSION;
+                        && descriptor.getEpoch().getConfVersion()
+                                == RegionDescriptors.FIRST_CONF_VERSION;
         if (isNew
                 && !first.equals(region.self())
                 && initialTransfers.add(region.id(), 1) < MAX_INITIAL_TRANSFERS) {

@@ -7,6 +7,7 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
@@ -85,7 +86,7 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
                 .setStartKey(ByteString.copyFrom(key.unsafeArray()))
                 .setEndKey(descriptor.getEndKey());
         child.getEpochBuilder()
-                .setConfVersion(1)
+                .setConfVersion(RegionDescriptors.FIRST_CONF_VERSION)
                 .setVersion(descriptor.getEpoch().getVersion() + 1);
         awaitReplicas(
                 State.LOGGING_TICK,

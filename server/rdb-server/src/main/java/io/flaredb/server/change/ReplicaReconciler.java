@@ -43,6 +43,7 @@ public final class ReplicaReconciler {
     private final Set<Peer> existing = new HashSet<>();
 
     private final Map<RegionPeer, Integer> frozenSweeps = new HashMap<>();
+    private CompletableFuture<?> peerSearch = CompletableFuture.completedFuture(null);
     private Set<RegionPeer> stalled = Set.of(); // as of the last sweep
 
     /**
@@ -78,6 +79,15 @@ public final class ReplicaReconciler {
             startFor(OWN_STORE, suspects, this::removeIfMerged);
         }
 
+        if (peerSearch.isDone()) {
+            peerSearch =
+                    loop.offload(() -> findSilentPeers(suspects))
+                            .thenAcceptAsync(this::createMissing, loop);
+        }
+    }
+
+    /** Runs off the loop, because a Raft group blocks its callers while it saves a vote. */
+    private Map<Peer, Region> findSilentPeers(Set<RegionPeer> suspects) {
         Map<Peer, Region> silent = new LinkedHashMap<>();
         for (RegionPeer replica : regions.all()) {
             if (replica.epochVersion() > 1
@@ -94,6 +104,10 @@ public final class ReplicaReconciler {
                         .forEach(peer -> silent.put(peer, descriptor));
             }
         }
+        return silent;
+    }
+
+    private void createMissing(Map<Peer, Region> silent) {
         existing.retainAll(silent.keySet());
         silent.entrySet().stream()
                 .filter(each -> !existing.contains(each.getKey()))

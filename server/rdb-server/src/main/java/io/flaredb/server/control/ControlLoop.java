@@ -35,6 +35,9 @@ import org.slf4j.LoggerFactory;
 public final class ControlLoop implements Executor, AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(ControlLoop.class);
 
+    /** Keeps a busy store from waking the loop for each applied batch. */
+    private static final Duration RECHECK_DELAY = Duration.ofMillis(1);
+
     private final TaskScheduler scheduler;
     private final ScheduledExecutorService thread;
     private final Executor workers;
@@ -43,7 +46,8 @@ public final class ControlLoop implements Executor, AutoCloseable {
     private final Set<CompletableFuture<?>> submitted = ConcurrentHashMap.newKeySet();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final Runnable recheck =
-            new CoalescingTrigger(this, () -> waiters.forEach(Waiter::check));
+            new CoalescingTrigger(
+                    event -> schedule(RECHECK_DELAY, event), () -> waiters.forEach(Waiter::check));
     private final AtomicLong handledEvents = new AtomicLong();
     private volatile Consumer<Procedure.Transition> observer = each -> log.debug("{}", each);
     private volatile boolean closed;

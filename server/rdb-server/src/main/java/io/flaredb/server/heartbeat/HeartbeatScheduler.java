@@ -1,12 +1,12 @@
 package io.flaredb.server.heartbeat;
 
+import io.flaredb.rpc.time.CoalescingTrigger;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.placement.PdException;
 import java.time.Duration;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -24,7 +24,7 @@ public final class HeartbeatScheduler implements AutoCloseable {
     private final TaskScheduler scheduler;
     private final Duration interval;
     private final ScheduledExecutorService executor;
-    private final AtomicBoolean triggered = new AtomicBoolean();
+    private final Runnable extraHeartbeat;
 
     // Heartbeat thread only.
     private @Nullable Long failingSinceNanos;
@@ -34,6 +34,7 @@ public final class HeartbeatScheduler implements AutoCloseable {
 
     public HeartbeatScheduler(TaskScheduler scheduler, Duration interval) {
         this.executor = scheduler.newSerialExecutor("heartbeats");
+        this.extraHeartbeat = new CoalescingTrigger(executor, this::runHeartbeat);
         this.interval = interval;
         this.scheduler = scheduler;
     }
@@ -52,15 +53,10 @@ public final class HeartbeatScheduler implements AutoCloseable {
 
     /** Schedules an extra heartbeat as soon as possible. Concurrent triggers are coalesced. */
     public void trigger() {
-        if (triggered.compareAndSet(false, true)) {
-            try {
-                executor.execute(() -> {
-                    triggered.set(false);
-                    runHeartbeat();
-                });
-            } catch (RejectedExecutionException e) {
-                log.debug("heartbeat skipped because the scheduler is closed", e);
-            }
+        try {
+            extraHeartbeat.run();
+        } catch (RejectedExecutionException e) {
+            log.debug("heartbeat skipped because the scheduler is closed", e);
         }
     }
 

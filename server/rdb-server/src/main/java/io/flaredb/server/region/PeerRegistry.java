@@ -48,9 +48,6 @@ import org.slf4j.LoggerFactory;
 public final class PeerRegistry {
     private static final Logger log = LoggerFactory.getLogger(PeerRegistry.class);
 
-    /** At this version, the descriptor lists the bootstrap configuration. */
-    private static final long FIRST_CONF_VERSION = 1;
-
     private final ControlLoop loop;
     private final ElapsedClock elapsed;
     private final StorageEngine engine;
@@ -340,7 +337,7 @@ public final class PeerRegistry {
         peer.metadata().publishBounds();
         Region region = peer.descriptor();
         RaftConfiguration initial =
-                region.getEpoch().getConfVersion() == FIRST_CONF_VERSION
+                region.getEpoch().getConfVersion() == RegionDescriptors.FIRST_CONF_VERSION
                         ? new RaftConfiguration(peer.metadata().peers())
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =

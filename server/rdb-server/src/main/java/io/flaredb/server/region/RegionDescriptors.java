@@ -14,6 +14,9 @@ import org.jspecify.annotations.Nullable;
 
 /** Converts between region descriptors and the types of storage and Raft. */
 public final class RegionDescriptors {
+    /** The {@code conf_version} of a region that still has its initial peers. */
+    public static final long FIRST_CONF_VERSION = 1;
+
     private RegionDescriptors() {}
 
     /** Returns the key range of a region. */

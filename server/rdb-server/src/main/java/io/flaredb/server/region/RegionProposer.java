@@ -127,7 +127,7 @@ public final class RegionProposer {
         drainingTransactions = value;
     }
 
-    /** Returns whether this leader is logging a split or merge. */
+    /** Returns whether this leader holds new transactions back for a split or merge. */
     public boolean isDrainingTransactions() {
         return drainingTransactions;
     }

@@ -46,11 +46,11 @@ public final class StallProbe {
      *
      * @param progress changes while the loop runs other tasks, so that it is only busy
      */
-    public static StallProbe ofEventLoop(Executor loop, LongSupplier progress) {
+    public static StallProbe ofEventLoop(String name, Executor loop, LongSupplier progress) {
         Delta moved = new Delta(progress);
         AtomicBoolean queued = new AtomicBoolean();
         return new StallProbe(
-                "an event loop is blocked",
+                name + " is blocked",
                 THREAD_SAMPLES,
                 () -> {
                     boolean hasMoved = moved.next() != 0;

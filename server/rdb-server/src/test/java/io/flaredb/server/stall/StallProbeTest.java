@@ -18,7 +18,7 @@ class StallProbeTest {
 
     @Test
     void eventLoopIsStalledUntilItRunsTasksAgain() {
-        StallProbe probe = StallProbe.ofEventLoop(loop::add, () -> 0);
+        StallProbe probe = StallProbe.ofEventLoop("an event loop", loop::add, () -> 0);
 
         assertThat(stalls(probe, () -> {})).isTrue();
         assertThat(loop).hasSize(1);
@@ -28,7 +28,10 @@ class StallProbeTest {
 
     @Test
     void eventLoopWithALongBacklogIsNotStalled() {
-        assertThat(stalls(StallProbe.ofEventLoop(loop::add, now::get), now::incrementAndGet))
+        assertThat(
+                        stalls(
+                                StallProbe.ofEventLoop("an event loop", loop::add, now::get),
+                                now::incrementAndGet))
                 .isFalse();
     }
 
@@ -41,7 +44,10 @@ class StallProbeTest {
                     }
                 };
 
-        assertThat(stalls(StallProbe.ofEventLoop(loop::add, () -> 0), runEveryFourthSample))
+        assertThat(
+                        stalls(
+                                StallProbe.ofEventLoop("an event loop", loop::add, () -> 0),
+                                runEveryFourthSample))
                 .isFalse();
     }
 
