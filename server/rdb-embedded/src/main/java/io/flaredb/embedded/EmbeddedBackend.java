@@ -3,6 +3,7 @@ package io.flaredb.embedded;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ActivitySample;
 import io.flaredb.client.admin.ClusterEvent;
@@ -32,6 +33,8 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
+import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionException;
@@ -91,6 +94,23 @@ final class EmbeddedBackend implements Backend {
     @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return queryPd(deadline, () -> new TimestampRange(driver.allocateTimestamps(count), count));
+    }
+
+    @Override
+    public CompletableFuture<SetRegionSettingResponse> setRegionSetting(
+            SetRegionSettingRequest request, Deadline deadline) {
+        if (!request.hasProtectPrefix() && !request.hasUnprotectPrefix()) {
+            throw new RequestRejectedException(
+                    "this operation requires a cluster; an embedded store neither splits nor merges by itself");
+        }
+        return EmbeddedPdChange.run(
+                () -> {
+                    driver.setRegionSetting(
+                            request.toBuilder().setClusterId(driver.clusterId()).build());
+                    return SetRegionSettingResponse.getDefaultInstance();
+                },
+                "the setting may have been changed",
+                deadline);
     }
 
     @Override

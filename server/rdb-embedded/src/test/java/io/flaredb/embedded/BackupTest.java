@@ -60,6 +60,7 @@ class BackupTest {
         source.cas().put(KEY, utf8("2"));
         source.cas().put(utf8("long"), KEY, Expiry.after(HOUR));
         source.cas().put(utf8("leased"), KEY, Expiry.lease(source.leases().grantUnmanaged(HOUR)));
+        source.cluster().protectPrefix(KEY);
         source.auth().createRole("app");
         source.auth().createUser("alice", "app");
         source.auth().createToken("alice");
@@ -75,6 +76,7 @@ class BackupTest {
         assertThat(target.cas().get(KEY)).isEqualTo(source.cas().get(KEY));
         assertThat(target.cas().get(utf8("long")).orElseThrow().ttl().orElseThrow())
                 .isBetween(HOUR.dividedBy(2), HOUR);
+        assertThat(target.cluster().settings().protectedPrefixes()).containsExactly(KEY);
         assertThat(target.auth().users()).isEqualTo(source.auth().users());
         await().atMost(Duration.ofMinutes(1))
                 .untilAsserted(() ->

@@ -96,6 +96,22 @@ class RestoreFailureTest {
     }
 
     @Test
+    void protectsThePrefixesOfTheBackupAndMergesRegionsInsideThem() {
+        Bytes prefix = utf8("cart/");
+        db.cluster().protectPrefix(prefix);
+        Path other = backup.resolveSibling("other");
+        db.backups().create(other);
+        db.cluster().unprotectPrefix(prefix);
+        db.cluster().splitRegion(utf8("cart/3"));
+        db.cluster().splitRegion(utf8("cart/7"));
+
+        db.backups().restore(other);
+
+        assertThat(db.cluster().settings().protectedPrefixes()).containsExactly(prefix);
+        assertThat(db.cluster().regions()).hasSize(2);
+    }
+
+    @Test
     void followsASplitAndAMergeBeforeTheRegionsClose() {
         restoreWith(
                 FIRST_CLOSE,

@@ -1,5 +1,6 @@
 package io.flaredb.cli.backup;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.BulkCommand;
 import io.flaredb.cli.command.ClientOptions;
 import io.flaredb.cli.command.CommandGroup;
@@ -50,7 +51,9 @@ public final class BackupCommand extends CommandGroup {
             long dataBytes,
             long storedBytes,
             int users,
-            int roles) {
+            int roles,
+            int replicas,
+            List<Bytes> protectedPrefixes) {
         BackupJson(BackupInfo info) {
             this(
                     info.id(),
@@ -65,7 +68,9 @@ public final class BackupCommand extends CommandGroup {
                     info.dataBytes(),
                     info.storedBytes(),
                     info.users(),
-                    info.roles());
+                    info.roles(),
+                    info.replicas(),
+                    info.protectedPrefixes());
         }
     }
 
@@ -154,6 +159,11 @@ public final class BackupCommand extends CommandGroup {
                             progress ->
                                     db.backups()
                                             .restore(directory, settings.withProgress(progress)));
+            if (result.replicas() < result.backup().replicas()) {
+                output.diagnostic(
+                        "the original cluster had %1$d replicas per region, but this one has %2$d; add stores and run 'flaredb config set replicas %1$d'"
+                                .formatted(result.backup().replicas(), result.replicas()));
+            }
             Uint64 versionBase = new Uint64(result.versionBase());
             if (output.isJson()) {
                 output.json(new RestoreJson(new BackupJson(result.backup()), versionBase));
@@ -244,6 +254,8 @@ public final class BackupCommand extends CommandGroup {
             output.line("files      " + Table.size(info.storedBytes()));
             output.line("users      " + info.users());
             output.line("roles      " + info.roles());
+            output.line("replicas   " + info.replicas());
+            info.protectedPrefixes().forEach(prefix -> output.line("protected  " + prefix));
         }
     }
 

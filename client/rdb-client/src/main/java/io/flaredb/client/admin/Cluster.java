@@ -141,7 +141,7 @@ public interface Cluster {
 
     /**
      * Keeps all keys with a prefix in one region, so that a raw batch of such keys stays atomic.
-     * Idempotent.
+     * Idempotent. An embedded store supports this operation and its reverse.
      *
      * @throws InvalidRequestException if the keys already span regions, the prefix does not have 1
      *     to 256 bytes, or 64 prefixes are protected

@@ -1,5 +1,6 @@
 package io.flaredb.client.backup;
 
+import io.flaredb.bytes.Bytes;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
@@ -20,6 +21,8 @@ import java.util.Optional;
  * @param dataBytes the size of all keys and values, including those of extensions
  * @param storedBytes the size of the data files, excluding those of the base
  * @param users the number of users, excluding root
+ * @param replicas the number of replicas per region in the original cluster
+ * @param protectedPrefixes the prefixes whose keys stay in one region
  */
 public record BackupInfo(
         String id,
@@ -34,9 +37,12 @@ public record BackupInfo(
         long dataBytes,
         long storedBytes,
         int users,
-        int roles) {
+        int roles,
+        int replicas,
+        List<Bytes> protectedPrefixes) {
     public BackupInfo {
         extensions = List.copyOf(extensions);
+        protectedPrefixes = List.copyOf(protectedPrefixes);
     }
 
     /**

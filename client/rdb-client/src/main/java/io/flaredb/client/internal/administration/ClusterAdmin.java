@@ -192,10 +192,7 @@ public final class ClusterAdmin implements Cluster {
     }
 
     private void setRegionSetting(SetRegionSettingRequest request) {
-        changePd(
-                PlacementDriverGrpc.getSetRegionSettingMethod(),
-                cluster -> request.toBuilder().setClusterId(cluster).build(),
-                "the setting may have been changed");
+        change(deadline -> backend.setRegionSetting(request, deadline));
     }
 
     @Override

@@ -4,6 +4,7 @@ import com.google.common.base.Joiner;
 import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.backup.BackupOptions;
 import io.flaredb.client.backup.Backups;
@@ -11,6 +12,7 @@ import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.proto.auth.ExportPolicyResponse;
@@ -52,6 +54,12 @@ public final class BackupClient implements Backups {
                                                 out.directory()
                                                         .relativize(base.newest().directory())));
             }
+            ClusterSettings settings = cluster.admin().settings();
+            manifest.setReplicas(settings.replicas())
+                    .addAllProtectedPrefixes(
+                            settings.protectedPrefixes().stream()
+                                    .map(KvMessageMapper::toProto)
+                                    .toList());
             ExportPolicyResponse exported = cluster.exportPolicy();
             manifest.setPolicy(exported.getPolicy()).setCreatedMs(exported.getClockMs());
             try (Snapshot snapshot = snapshots.get();

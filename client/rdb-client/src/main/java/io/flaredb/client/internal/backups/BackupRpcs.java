@@ -4,6 +4,8 @@ import com.google.common.collect.AbstractIterator;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.internal.administration.ClusterAdmin;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.snapshot.PinnedSender;
@@ -123,6 +125,10 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
                                 (region, response) ->
                                         new StepResult(region.range(), response.getStatus()),
                                 deadline));
+    }
+
+    Cluster admin() {
+        return new ClusterAdmin(backend, runner);
     }
 
     long clusterId() {

@@ -63,7 +63,10 @@ final class RestoreAttempt {
         List<RegionState> regions = cluster.regions();
         requireExtensions(regions);
         try {
-            return new RestoreResult(chain.newest().describe(), resumeOrRestore(regions));
+            return new RestoreResult(
+                    chain.newest().describe(),
+                    resumeOrRestore(regions),
+                    cluster.admin().settings().replicas());
         } catch (FlareDbException | UncheckedIOException e) {
             if (!(hasClosedRegions
                     || e instanceof UnavailableException
@@ -108,6 +111,7 @@ final class RestoreAttempt {
     /** Returns the version base. */
     private long restore(List<RegionState> initial) {
         requireEmpty(initial); // so that a cluster in use is not closed at all
+        new SettingsRestorer(cluster.admin()).restore(chain.newest().describe());
         if (initial.stream()
                 .noneMatch(region -> region.isIn(Phase.CLOSED) || region.isIn(Phase.LOADING))) {
             preSplit();

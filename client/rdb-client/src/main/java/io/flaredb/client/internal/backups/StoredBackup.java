@@ -2,6 +2,7 @@ package io.flaredb.client.internal.backups;
 
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.backup.BackupInfo;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.backup.BackupFile;
 import io.flaredb.proto.backup.BackupManifest;
 import java.io.IOException;
@@ -113,6 +114,10 @@ public record StoredBackup(Path directory, BackupManifest manifest) {
                         manifest.getPolicy().getUsersList().stream()
                                 .filter(user -> !user.getName().equals("root"))
                                 .count(),
-                manifest.getPolicy().getRolesCount());
+                manifest.getPolicy().getRolesCount(),
+                manifest.getReplicas(),
+                manifest.getProtectedPrefixesList().stream()
+                        .map(KvMessageMapper::toBytes)
+                        .toList());
     }
 }

@@ -44,6 +44,8 @@ import io.flaredb.proto.pd.ListEventsRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
+import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
 import java.time.Duration;
 import java.util.List;
@@ -227,6 +229,16 @@ public final class RemoteBackend implements Backend {
     @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return timestamps.next(count, deadline);
+    }
+
+    @Override
+    public CompletableFuture<SetRegionSettingResponse> setRegionSetting(
+            SetRegionSettingRequest request, Deadline deadline) {
+        return placement.change(
+                PlacementDriverGrpc.getSetRegionSettingMethod(),
+                cluster -> request.toBuilder().setClusterId(cluster).build(),
+                "the setting may have been changed",
+                deadline);
     }
 
     @Override

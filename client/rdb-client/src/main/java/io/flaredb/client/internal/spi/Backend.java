@@ -17,6 +17,8 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
+import io.flaredb.proto.pd.SetRegionSettingRequest;
+import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
 import java.time.Duration;
 import java.util.List;
@@ -78,6 +80,10 @@ public interface Backend extends AutoCloseable {
 
     /** Calls AdvanceTso. The backend fills in the cluster ID. */
     CompletableFuture<AdvanceTsoResponse> advanceTso(AdvanceTsoRequest request, Deadline deadline);
+
+    /** Calls SetRegionSetting. The backend fills in the cluster ID. */
+    CompletableFuture<SetRegionSettingResponse> setRegionSetting(
+            SetRegionSettingRequest request, Deadline deadline);
 
     CompletableFuture<Long> clusterId(Deadline deadline);
 
