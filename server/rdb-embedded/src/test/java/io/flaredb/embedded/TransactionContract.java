@@ -26,6 +26,7 @@ import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.server.InitialRegions;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -306,6 +307,40 @@ abstract class TransactionContract {
 
     private static void putMany(Transaction tx, String prefix, int count) {
         IntStream.range(0, count).forEach(i -> tx.put(utf8(prefix + i), A));
+    }
+
+    /** Every run starts a write of a key that it has read, and gives that write time to finish. */
+    @Test
+    void commitsAlthoughAnotherWriteFollowsEveryRead() {
+        for (Consumer<Transaction> read :
+                List.<Consumer<Transaction>>of(
+                        tx -> tx.get(Z),
+                        tx -> tx.batchGet(List.of(A, Z)),
+                        tx -> tx.put(M, utf8("" + tx.scan(KeyRange.ALL).size())))) {
+            List<CompletableFuture<?>> writes = new ArrayList<>();
+            commit(tx -> {
+                read.accept(tx);
+                if (writes.size() < 30) {
+                    writes.add(db.cas().async().increment(Z, 1));
+                    db.raw().put(Z, Z);
+                }
+            });
+
+            assertThat(writes).hasSizeLessThan(30);
+            writes.forEach(CompletableFuture::join);
+        }
+    }
+
+    @Test
+    void stalledBodyLosesItsReservation() {
+        AtomicInteger runs = new AtomicInteger();
+        commit(tx -> {
+            tx.get(Z);
+            if (runs.incrementAndGet() <= 3) {
+                db.cas().put(Z, Z);
+            }
+        });
+        assertThat(runs).hasValue(4);
     }
 
     @Test

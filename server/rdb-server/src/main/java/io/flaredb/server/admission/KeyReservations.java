@@ -4,6 +4,7 @@ import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -17,6 +18,7 @@ import java.util.Map;
 import java.util.SequencedMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -204,6 +206,18 @@ public final class KeyReservations {
         }
         signal();
         return grant;
+    }
+
+    /**
+     * Returns whether an update holds one of these keys, or a key in one of these ranges,
+     * exclusively.
+     */
+    public boolean isHeldExclusively(List<Bytes> keys, List<KeyRange> ranges) {
+        return Stream.concat(
+                        keys.stream(),
+                        ranges.stream()
+                                .flatMap(range -> queues.keySet().stream().filter(range::contains)))
+                .anyMatch(key -> !admitWrite(key, 0, 0));
     }
 
     /** Returns whether no key has reservations. */

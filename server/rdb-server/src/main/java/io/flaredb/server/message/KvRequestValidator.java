@@ -98,7 +98,8 @@ public final class KvRequestValidator {
                 steps(request.getOperationsList()),
                 ranges,
                 request.getScanDigest(),
-                /* isBatch= */ false);
+                /* isBatch= */ false,
+                request.getPriority());
     }
 
     private static long sizeOf(List<CasOperation> operations) {

@@ -75,4 +75,8 @@ final class PendingProposals {
     void resume() {
         pauses.decrementAndGet();
     }
+
+    boolean isEmpty() {
+        return inFlight.get() == 0;
+    }
 }

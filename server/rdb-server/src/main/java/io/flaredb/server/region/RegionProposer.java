@@ -115,6 +115,11 @@ public final class RegionProposer {
         return running.proposeInTerm(state.term(), RaftCommandCodec.encode(stamped), stamped);
     }
 
+    /** Returns whether no proposal is in flight. */
+    public boolean isIdle() {
+        return pendingProposals.isEmpty();
+    }
+
     /** Returns the barrier that every proposal passes. */
     public WriteBarrier barrier() {
         return barrier;

@@ -75,6 +75,16 @@ final class KvAuthorizer {
                 });
     }
 
+    /** Checks the write permission without recording a denial. */
+    boolean mayWrite(CallerIdentity caller, KeyScope scope) {
+        try {
+            return !access.isEnabled()
+                    || findDenied(access.privilegesOf(caller), KeyAccess.WRITE, scope) == null;
+        } catch (StatusException _) {
+            return false;
+        }
+    }
+
     /**
      * Returns the caller's privileges under the current policy.
      *

@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
@@ -111,7 +112,8 @@ public final class KvHandler {
                         new KeyReservations(environment.clock(), environment.meterRegistry()),
                         router,
                         writeAdmission,
-                        reads);
+                        reads,
+                        transactions.lockWaits());
         this.writes =
                 new WriteHandler(
                         router,
@@ -229,6 +231,15 @@ public final class KvHandler {
             RegionContext target, KvOperation<R> operation, InFlightRequest<R> request) {
         InFlightRequest<R> inFlight = request.routedBy(router, operation.scope().firstKey());
         switch (operation) {
+            case KvOperation.Read<R> read
+                    when target.getPriority().getTimestamp() != 0
+                            && read.footprint() != Footprint.NONE
+                            && !ReadHandler.allowsAnyReplica(target) ->
+                    reservations.readWithPriority(
+                            target,
+                            read,
+                            authorizer.mayWrite(inFlight.context().caller(), read.scope()),
+                            inFlight);
             case KvOperation.Read<R> read ->
                     readsFor(inFlight.method()).read(target, read, inFlight);
             case KvOperation.Reserve<R> reserve ->

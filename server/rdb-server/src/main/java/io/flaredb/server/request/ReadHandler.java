@@ -328,7 +328,7 @@ final class ReadHandler {
     }
 
     /** Such a read needs no ReadIndex and ignores intents. */
-    private static boolean allowsAnyReplica(RegionContext target) {
+    static boolean allowsAnyReplica(RegionContext target) {
         return target.getStaleRead() || target.getSnapshotTimestamp() != 0;
     }
 }

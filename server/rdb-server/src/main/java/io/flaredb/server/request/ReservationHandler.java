@@ -4,14 +4,19 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.transaction.LockWaitQueue;
+import io.flaredb.server.transaction.WaitPolicy;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -28,16 +33,22 @@ final class ReservationHandler {
     /** A key at this version cannot be written, because no higher version exists. */
     private static final long LAST_VERSION = -1L;
 
+    private static final RaftCommand.Write NO_OP =
+            new RaftCommand.Write(new Command.DeleteCommitRecords(List.of()));
+
     private final KeyReservations reservations;
     private final RegionRouter router;
     private final WriteAdmission admission;
     private final ReadHandler reads;
+    private final LockWaitQueue lockWaits;
 
     ReservationHandler(
             KeyReservations reservations,
             RegionRouter router,
             WriteAdmission admission,
-            ReadHandler reads) {
+            ReadHandler reads,
+            LockWaitQueue lockWaits) {
+        this.lockWaits = lockWaits;
         this.reservations = reservations;
         this.router = router;
         this.admission = admission;
@@ -65,13 +76,14 @@ final class ReservationHandler {
                     reservations
                             .enqueue(key, owner, reserve.reservation())
                             .orTimeout(MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS)
-                            .handle((_, _) -> reservations.claim(key, owner, updateId))
+                            .handle((_, _) -> true)
+                            .thenCompose(_ -> claim(region, reserve, owner))
                             .thenCompose(grant ->
                                     switch (grant) {
                                         case DENIED -> CompletableFuture.completedFuture(false);
                                         case GRANTED -> CompletableFuture.completedFuture(true);
                                         case GRANTED_WITH_WRITES_IN_FLIGHT ->
-                                                proposeBarrier(region, key);
+                                                proposeBarrier(region);
                                     });
         } catch (RuntimeException e) {
             request.fail(e);
@@ -88,16 +100,98 @@ final class ReservationHandler {
         });
     }
 
+    /** An exclusive update starts between the reservations of two transactions, like a write. */
+    private CompletableFuture<KeyReservations.Grant> claim(
+            RegionPeer region, KvOperation.Reserve<?> reserve, long owner) {
+        Bytes key = reserve.key();
+        KeyReservations.Request update = reserve.reservation();
+        if (!update.exclusive()) {
+            return CompletableFuture.completedFuture(
+                    reservations.claim(key, owner, update.updateId()));
+        }
+        return lockWaits.write(
+                region.stateMachine().transactions(),
+                failingSwap(key),
+                WaitPolicy.DEFAULT,
+                () -> {
+                    var _ = reservations.enqueue(key, owner, update); // it may have expired
+                    return CompletableFuture.completedFuture(
+                            reservations.claim(key, owner, update.updateId()));
+                });
+    }
+
+    /** Reserves the keys of a transaction's read, and then reads them. */
+    <R> void readWithPriority(
+            RegionContext target,
+            KvOperation.Read<R> read,
+            boolean mayWrite,
+            InFlightRequest<R> request) {
+        TransactionPriority priority =
+                mayWrite
+                        ? target.getPriority()
+                        : target.getPriority().toBuilder().clearExclusive().build();
+        Footprint keys = read.footprint();
+        Futures.started(
+                        () -> {
+                            RegionPeer region = router.leader(target);
+                            read.scope().checkWithin(region);
+                            return lockWaits
+                                    .reserve(
+                                            region.stateMachine().transactions(),
+                                            priority,
+                                            keys,
+                                            read.retainedBytes())
+                                    .thenCompose(_ -> awaitEarlierWrites(region, keys));
+                        })
+                .whenComplete((_, failure) -> {
+                    if (failure == null) {
+                        reads.read(target, read, request, false);
+                    } else {
+                        request.fail(failure);
+                    }
+                });
+    }
+
+    private CompletableFuture<Boolean> awaitEarlierWrites(RegionPeer region, Footprint read) {
+        if (reservations.isHeldExclusively(read.readKeys(), read.ranges())) {
+            throw reservedByUpdate(); // the transaction keeps its reservation, so it is next
+        }
+        return region.proposer().isIdle()
+                ? CompletableFuture.completedFuture(true)
+                : proposeBarrier(region);
+    }
+
+    WaitPolicy waitPolicyOf(KvOperation.Write<?> write) {
+        return write.updateId() != 0
+                        && reservations.isHeldExclusively(write.command().keys(), List.of())
+                ? WaitPolicy.FIRST
+                : WaitPolicy.DEFAULT;
+    }
+
+    /**
+     * Returns whether a transaction must count an update as a conflict, so that it gains priority.
+     */
+    boolean losesToUpdate(Command command) {
+        return !reservations.isEmpty()
+                && command instanceof Command.Prepare part
+                && !part.reportsVersions()
+                && reservations.isHeldExclusively(Footprint.of(part).writtenKeys(), List.of());
+    }
+
+    private static RegionException reservedByUpdate() {
+        return RegionErrors.serverIsBusy(RESERVED_BACKOFF, "a running update has reserved the key");
+    }
+
     /**
      * Completes with true when all earlier proposals have been applied. Without this barrier, a
      * write in flight would change the key just after the holder's read. A failed barrier costs at
      * most one conflict, and the read detects a lost leadership itself.
      */
-    private CompletableFuture<Boolean> proposeBarrier(RegionPeer region, Bytes key) {
+    private CompletableFuture<Boolean> proposeBarrier(RegionPeer region) {
         return admission
                 .propose(
                         region,
-                        new RaftCommand.Write(failingSwap(key)),
+                        NO_OP,
                         region.epochVersion(),
                         WriteAdmission.UNBATCHED,
                         null,
@@ -121,8 +215,7 @@ final class ReservationHandler {
                     continue;
                 }
                 if (write.updateId() == 0) {
-                    throw RegionErrors.serverIsBusy(
-                            RESERVED_BACKOFF, "a running update has reserved the key");
+                    throw reservedByUpdate();
                 }
                 return failingSwap(key);
             }

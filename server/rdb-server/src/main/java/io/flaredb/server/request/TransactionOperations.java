@@ -5,7 +5,6 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
-import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CommitRequest;
@@ -28,7 +27,7 @@ import io.flaredb.server.request.KeyScope.Anchored.Access;
 import io.flaredb.server.request.KvOperation.Transact;
 import io.flaredb.server.transaction.CommitPlan;
 import io.flaredb.server.transaction.TransactionCoordinator;
-import io.flaredb.server.transaction.Vote;
+import io.flaredb.server.transaction.WaitPolicy;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.CasStep;
 import java.time.Duration;
@@ -44,7 +43,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
         table.register(KvMethod.COMMIT, (request, _) -> commit(request));
         registerForNodes(table, KvMethod.TXN_PREPARE, this::prepare);
         registerForNodes(table, KvMethod.TXN_FINISH, TransactionOperations::finish);
-        registerForNodes(table, KvMethod.TXN_STATUS, TransactionOperations::status);
+        registerForNodes(table, KvMethod.TXN_STATUS, this::status);
     }
 
     /** The access rule of the RPC does not cover the batch stream. */
@@ -61,7 +60,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
     private KvOperation<CasBatchResponse> batch(CasBatchRequest request) {
         var batch =
                 new Command.CasBatch(KvRequestValidator.casOperations(request.getOperationsList()));
-        var plan = new CommitPlan(batch.steps(), List.of(), 0, /* isBatch= */ true);
+        var plan = new CommitPlan(batch.steps(), List.of(), 0, /* isBatch= */ true, 0);
         int sizeBytes = request.getSerializedSize();
         return new Transact<>(
                 new Anchored(
@@ -106,6 +105,12 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
 
     private KvOperation<TxnPrepareResponse> prepare(TxnPrepareRequest request) {
         Command.Prepare part = decode(request.getCommand());
+        var policy =
+                new WaitPolicy(
+                        request.getParallel()
+                                ? WaitPolicy.HeldLocks.ANY_KEYS
+                                : WaitPolicy.HeldLocks.LOWER_KEYS,
+                        request.getPriority());
         return new Transact<>(
                 regionOf(request.getKey()),
                 request.getRequestId(),
@@ -115,17 +120,8 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                         throw RegionErrors.serverIsBusy(
                                 Duration.ZERO, "the region's range has changed");
                     }
-                    return coordinator
-                            .prepare(part, writer)
-                            .thenApply(TransactionOperations::toResponse);
+                    return coordinator.prepare(part, writer.with(policy));
                 });
-    }
-
-    private static TxnPrepareResponse toResponse(Vote vote) {
-        return TxnPrepareResponse.newBuilder()
-                .setResult(ByteString.copyFrom(ResultCodec.encode(vote.result())))
-                .setScanDigest(vote.scanDigest())
-                .build();
     }
 
     private static Command.Prepare decode(ByteString command) {
@@ -153,14 +149,14 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                                 .thenApply(_ -> TxnFinishResponse.getDefaultInstance()));
     }
 
-    private static KvOperation<TxnStatusResponse> status(TxnStatusRequest request) {
+    private KvOperation<TxnStatusResponse> status(TxnStatusRequest request) {
         UUID id = transactionId(request.getTransactionId());
         return new KvOperation.Read<>(
                 regionOf(request.getKey()),
                 request.getSerializedSize(),
                 null,
                 region ->
-                        switch (region.stateMachine().transactions().stateOf(id)) {
+                        switch (coordinator.stateOf(region, id)) {
                             case PENDING -> TxnStatusResponse.getDefaultInstance();
                             case COMMITTED ->
                                     TxnStatusResponse.newBuilder().setCommit(true).build();

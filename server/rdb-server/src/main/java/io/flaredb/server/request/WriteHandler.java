@@ -21,6 +21,8 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.server.transaction.RegionWriter;
+import io.flaredb.server.transaction.Vote;
+import io.flaredb.server.transaction.WaitPolicy;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -70,7 +72,14 @@ final class WriteHandler {
                 target,
                 write.scope(),
                 request,
-                region -> submit(region, target, write, owner, request));
+                region ->
+                        submit(
+                                region,
+                                target,
+                                write,
+                                reservations.waitPolicyOf(write),
+                                owner,
+                                request));
     }
 
     <R> void transact(
@@ -83,19 +92,33 @@ final class WriteHandler {
                 transact.scope(),
                 request,
                 region ->
-                        transact.run().apply(writerFor(region, target, transact, owner, request)));
+                        transact.run()
+                                .apply(
+                                        writerFor(
+                                                region,
+                                                target,
+                                                transact,
+                                                WaitPolicy.DEFAULT,
+                                                owner,
+                                                request)));
     }
 
     private RegionWriter writerFor(
             RegionPeer region,
             RegionContext target,
             KvOperation.Transact<?> transact,
+            WaitPolicy policy,
             long owner,
             InFlightRequest<?> request) {
         return new RegionWriter() {
             @Override
             public RegionPeer region() {
                 return region;
+            }
+
+            @Override
+            public RegionWriter with(WaitPolicy other) {
+                return writerFor(region, target, transact, other, owner, request);
             }
 
             @Override
@@ -127,7 +150,10 @@ final class WriteHandler {
                                 id,
                                 0,
                                 (result, _) -> result);
-                return submit(region, target, write, owner, request);
+                if (reservations.losesToUpdate(command)) {
+                    return CompletableFuture.completedFuture(Vote.CONFLICT.result());
+                }
+                return submit(region, target, write, policy, owner, request);
             }
         };
     }
@@ -136,11 +162,13 @@ final class WriteHandler {
             RegionPeer region,
             RegionContext target,
             KvOperation.Write<R> write,
+            WaitPolicy policy,
             long owner,
             InFlightRequest<?> request) {
         return lockWaits.write(
                 region.stateMachine().transactions(),
                 write.command(),
+                policy,
                 () -> checkLeasesAndPropose(region, target, write, owner, request));
     }
 

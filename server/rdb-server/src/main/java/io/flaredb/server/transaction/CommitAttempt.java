@@ -9,9 +9,11 @@ import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.storage.FailPoint;
 import java.time.Duration;
@@ -31,13 +33,14 @@ import org.jspecify.annotations.Nullable;
 /**
  * One attempt to commit a transaction, on the leader of its anchor region.
  *
- * <p>The regions are prepared in key order, so transactions can wait for each other without
- * deadlock. The anchor is the first: a participant that finds no trace of a transaction there knows
- * that it has aborted.
+ * <p>The regions are prepared in parallel, which fails on a held lock, or in key order, so that
+ * transactions can wait for each other without deadlock.
  *
  * <p>The steps run sequentially, so the fields need no lock.
  */
 final class CommitAttempt {
+    private record PendingVote(Command.Prepare part, CompletableFuture<Vote> vote) {}
+
     private final UUID id;
     private final CommitPlan plan;
     private final Bytes anchor;
@@ -57,6 +60,7 @@ final class CommitAttempt {
     private final Map<Bytes, Long> nextVersions = new HashMap<>();
     private long scanDigest;
     private boolean matched = true;
+    private boolean needsKeyOrder;
     private Command.@Nullable Decide decision;
 
     CommitAttempt(
@@ -75,12 +79,15 @@ final class CommitAttempt {
     }
 
     /** Runs the first phase and logs the decision. Must be followed by {@link #finish}. */
-    CompletableFuture<CommandResult> decide() {
+    CompletableFuture<CommandResult> decide(boolean tryParallel) {
         KeyRange local = writer.region().range();
         Command.Prepare part = plan.partIn(local, id, anchor);
         return locateAfter(local)
-                .thenCompose(_ -> preparer.prepare(writer.region(), part, writer::write))
-                .thenCompose(vote -> onVote(local, part, vote))
+                .thenCompose(_ ->
+                        tryParallel && !unprepared.isEmpty() && !table.blocks(Footprint.of(part))
+                                ? prepareInParallel(part)
+                                : prepareAnchor(part, WaitPolicy.HeldLocks.NONE)
+                                        .thenCompose(vote -> onVote(local, part, vote)))
                 .exceptionally(failure -> {
                     throw withoutEffect(Futures.unwrap(failure));
                 })
@@ -112,19 +119,92 @@ final class CommitAttempt {
         return plan.isBatch() ? CompletableFuture.completedFuture(null) : cluster.checkOracle();
     }
 
+    private CompletableFuture<Vote> prepareAnchor(Command.Prepare part, WaitPolicy.HeldLocks held) {
+        return Futures.started(() ->
+                preparer.prepare(
+                        writer.region(),
+                        part,
+                        writer.with(new WaitPolicy(held, plan.priority()))::write));
+    }
+
+    /** Waits for all votes, because an abort must not overtake a prepare. */
+    private CompletableFuture<CommandResult> prepareInParallel(Command.Prepare own) {
+        LeaderTenure tenure = writer.region().requireTenure();
+        List<PendingVote> votes = new ArrayList<>();
+        votes.add(new PendingVote(own, prepareAnchor(own, WaitPolicy.HeldLocks.ANY_KEYS)));
+        for (KeyRange region : unprepared) {
+            Command.Prepare part = plan.partIn(region, id, anchor);
+            participants.add(region.startInclusive());
+            votes.add(
+                    new PendingVote(
+                            part,
+                            cluster.prepare(region, part, plan.priority(), /* parallel= */ true)));
+        }
+        return CompletableFuture.allOf(
+                        votes.stream().map(PendingVote::vote).toArray(CompletableFuture<?>[]::new))
+                .handle((_, _) -> true)
+                .thenCompose(_ -> {
+                    // Another leader could have told a participant that the transaction is absent.
+                    tenure.checkIsCurrent();
+                    return countAll(votes);
+                });
+    }
+
+    private CompletableFuture<CommandResult> countAll(List<PendingVote> votes) {
+        List<Throwable> failures = new ArrayList<>();
+        for (PendingVote each : votes) {
+            if (each.vote().isCompletedExceptionally()) {
+                failures.add(Futures.failureOf(each.vote()));
+                continue;
+            }
+            CommandResult rejection = count(each.part(), each.vote().join());
+            if (rejection != null) {
+                return CompletableFuture.completedFuture(rejection);
+            }
+        }
+        if (failures.isEmpty()) {
+            return resultOfVotes();
+        }
+        Optional<Throwable> lasting =
+                failures.stream()
+                        .filter(each ->
+                                Vote.busyReason(each) == null
+                                        && !(each instanceof CrossRegionException))
+                        .findFirst();
+        needsKeyOrder = lasting.isEmpty();
+        return CompletableFuture.failedFuture(lasting.orElse(failures.getFirst()));
+    }
+
+    /**
+     * Returns whether the attempt has failed only because it could not wait for a lock or change a
+     * route.
+     */
+    boolean needsKeyOrder() {
+        return needsKeyOrder;
+    }
+
     /** Prepares the next region, or returns the result to decide. */
     private CompletableFuture<CommandResult> onVote(
             KeyRange region, Command.Prepare part, Vote vote) {
-        FailPoint.TRANSACTION_PREPARED.reached();
-        if (!(vote.result() instanceof CommandResult.Prepared prepared)) {
-            return CompletableFuture.completedFuture(vote.result());
-        }
-        matched &= prepared.matched();
-        if (!matched && !plan.isBatch()) {
-            return CompletableFuture.completedFuture(new CommandResult.Aborted());
+        CommandResult rejection = count(part, vote);
+        if (rejection != null) {
+            return CompletableFuture.completedFuture(rejection);
         }
         if (table.part(id) == null) {
             throw RegionErrors.serverIsBusy(); // another leader has aborted this attempt
+        }
+        return prepareAfter(region);
+    }
+
+    /** Returns the result to decide if this vote alone determines it. */
+    private @Nullable CommandResult count(Command.Prepare part, Vote vote) {
+        FailPoint.TRANSACTION_PREPARED.reached();
+        if (!(vote.result() instanceof CommandResult.Prepared prepared)) {
+            return vote.result();
+        }
+        matched &= prepared.matched();
+        if (!matched && !plan.isBatch()) {
+            return new CommandResult.Aborted();
         }
         scanDigest += vote.scanDigest();
         for (int i = 0; i < prepared.current().size(); i++) {
@@ -132,7 +212,7 @@ final class CommitAttempt {
             currentVersions.put(key, prepared.current().get(i));
             nextVersions.put(key, prepared.next().get(i));
         }
-        return prepareAfter(region);
+        return null;
     }
 
     private CompletableFuture<CommandResult> prepareAfter(KeyRange prepared) {
@@ -142,7 +222,7 @@ final class CommitAttempt {
         }
         Command.Prepare part = plan.partIn(region, id, anchor);
         participants.add(region.startInclusive());
-        return cluster.prepare(region, part)
+        return cluster.prepare(region, part, plan.priority(), /* parallel= */ false)
                 .handle((vote, failure) ->
                         failure == null
                                 ? onVote(region, part, vote)

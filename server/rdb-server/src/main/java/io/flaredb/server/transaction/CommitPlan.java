@@ -16,9 +16,14 @@ import java.util.stream.Stream;
  * @param ranges the scanned ranges; none is empty
  * @param scanDigest the digest that the ranges must have
  * @param isBatch whether the result has versions instead of a timestamp
+ * @param priority the timestamp under which the transaction has reserved its reads, or 0
  */
 public record CommitPlan(
-        List<CasStep> steps, List<KeyRange> ranges, long scanDigest, boolean isBatch) {
+        List<CasStep> steps,
+        List<KeyRange> ranges,
+        long scanDigest,
+        boolean isBatch,
+        long priority) {
     /** Returns the lowest key or range start. Its region decides the transaction. */
     public Bytes anchor() {
         return firstKeyIn(KeyRange.ALL).orElseThrow();

@@ -12,7 +12,6 @@ import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
-import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
@@ -85,12 +84,15 @@ final class ParticipantClient {
     }
 
     /** The request is deduplicated, so a delayed copy cannot lock a finished transaction again. */
-    CompletableFuture<Vote> prepare(KeyRange region, Command.Prepare part) {
+    CompletableFuture<Vote> prepare(
+            KeyRange region, Command.Prepare part, long priority, boolean parallel) {
         Bytes command = Bytes.wrap(RaftCommandCodec.encode(new RaftCommand.Write(part)));
         var request =
                 TxnPrepareRequest.newBuilder()
                         .setKey(toProto(region.startInclusive()))
-                        .setCommand(toProto(command));
+                        .setCommand(toProto(command))
+                        .setPriority(priority)
+                        .setParallel(parallel);
         Duration timeout =
                 TIMEOUT.plusMillis(command.size() / SLOW_BYTES_PER_MILLISECOND)
                         .plus(part.ranges().isEmpty() ? Duration.ZERO : Preparer.MAX_SCAN_TIME);
@@ -102,10 +104,7 @@ final class ParticipantClient {
                         suspects.add(region);
                     }
                 })
-                .thenApply(response ->
-                        new Vote(
-                                ResultCodec.decode(response.getResult().toByteArray()),
-                                response.getScanDigest()));
+                .thenApply(Vote::of);
     }
 
     /** Finishes a transaction in the regions of these keys. */

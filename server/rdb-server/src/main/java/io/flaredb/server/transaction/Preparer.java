@@ -15,7 +15,6 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -39,8 +38,6 @@ record Preparer(
     private static final Duration SLICE = Duration.ofMillis(20);
     private static final int PAGE_KEYS = 4_096;
     private static final int PAGE_BYTES = 256 * 1024;
-    private static final Vote CONFLICT =
-            new Vote(new CommandResult.Prepared(false, List.of(), List.of()), 0);
 
     CompletableFuture<Vote> prepare(
             RegionPeer region,
@@ -125,7 +122,7 @@ record Preparer(
             keys += page.entries().size();
             if (keys > SizeLimits.MAX_TRANSACTION_SCANNED_KEYS
                     || region.stateMachine().transactions().part(id) == null) {
-                vote.complete(CONFLICT);
+                vote.complete(Vote.CONFLICT);
             } else if (page.resumeKey() != null) {
                 unread.push(new KeyRange(page.resumeKey(), range.endExclusive()));
             } else if (unread.isEmpty()) {

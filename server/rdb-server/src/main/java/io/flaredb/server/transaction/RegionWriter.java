@@ -14,6 +14,9 @@ import org.jspecify.annotations.Nullable;
 public interface RegionWriter {
     RegionPeer region();
 
+    /** Returns a writer whose commands wait according to a policy. */
+    RegionWriter with(WaitPolicy policy);
+
     /** Returns a value that is equal for all retries of the request, or null if it has no ID. */
     @Nullable ClientRequestId requestId();
 

@@ -5,8 +5,11 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.ServerIsBusy;
+import io.flaredb.proto.kv.TxnPrepareResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ReadPool;
@@ -68,6 +71,7 @@ public final class TransactionCoordinator implements AutoCloseable {
     private final Counter committed;
     private final Counter conflicts;
     private final Counter failed;
+    private final Counter fallbacks;
 
     /** Creates a coordinator without starting a thread. */
     public TransactionCoordinator(
@@ -96,6 +100,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                         metrics);
         this.committed = attemptCounter(metrics, "committed");
         this.conflicts = attemptCounter(metrics, "conflict");
+        this.fallbacks = attemptCounter(metrics, "fallback");
         this.failed = attemptCounter(metrics, "failed");
         metrics.gauge(
                 "flaredb.transactions.prepared",
@@ -162,22 +167,54 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     private CompletableFuture<CommandResult> attempt(
             CommitPlan plan, int sizeBytes, RegionWriter anchor) {
-        UUID id = new UUID(idPrefix, lastId.incrementAndGet());
-        CommitAttempt attempt = new CommitAttempt(id, plan, anchor, preparer, cluster);
         int retainedBytes = sizeBytes + plan.steps().size() * STEP_OVERHEAD_BYTES;
         RequestMemoryBudget reserved =
                 retainedBytes < CongestionWindow.LARGE_BYTES ? smallBudget : largeBudget;
         if (!reserved.tryReserve(retainedBytes)) {
             throw RegionErrors.serverIsBusy();
         }
-        attempts.add(id);
-        return Futures.started(attempt::decide)
-                .whenComplete((result, _) -> {
-                    counterOf(result).increment();
-                    attempts.remove(id);
-                    Futures.started(() -> attempt.finish(recovery))
-                            .whenComplete((_, _) -> reserved.release(retainedBytes));
+        CompletableFuture<CommandResult> outcome = new CompletableFuture<>();
+        // A fallback would end the reservations of a transaction with priority.
+        Futures.started(() -> run(plan, anchor, plan.priority() == 0, outcome))
+                .whenComplete((_, failure) -> {
+                    reserved.release(retainedBytes);
+                    if (failure != null) {
+                        outcome.completeExceptionally(failure);
+                    }
                 });
+        return outcome;
+    }
+
+    /**
+     * Completes {@code outcome} with the decision, and the returned future after the second phase.
+     */
+    private CompletableFuture<?> run(
+            CommitPlan plan,
+            RegionWriter anchor,
+            boolean tryParallel,
+            CompletableFuture<CommandResult> outcome) {
+        UUID id = new UUID(idPrefix, lastId.incrementAndGet());
+        CommitAttempt attempt = new CommitAttempt(id, plan, anchor, preparer, cluster);
+        attempts.add(id);
+        return Futures.started(() -> attempt.decide(tryParallel))
+                .<CompletableFuture<?>>handle((result, failure) -> {
+                    attempts.remove(id);
+                    CompletableFuture<?> finished = Futures.started(() -> attempt.finish(recovery));
+                    if (attempt.needsKeyOrder()) {
+                        // With a new ID, because a delayed abort could otherwise release the new
+                        // locks.
+                        fallbacks.increment();
+                        return run(plan, anchor, false, outcome);
+                    }
+                    counterOf(result).increment();
+                    if (failure == null) {
+                        outcome.complete(result);
+                    } else {
+                        outcome.completeExceptionally(failure);
+                    }
+                    return finished;
+                })
+                .thenCompose(finished -> finished);
     }
 
     private Counter counterOf(@Nullable CommandResult result) {
@@ -189,8 +226,28 @@ public final class TransactionCoordinator implements AutoCloseable {
     }
 
     /** Prepares a part for the coordinator in another region. */
-    public CompletableFuture<Vote> prepare(Command.Prepare part, RegionWriter participant) {
-        return preparer.prepare(participant.region(), part, participant::writeOnce);
+    public CompletableFuture<TxnPrepareResponse> prepare(
+            Command.Prepare part, RegionWriter participant) {
+        return Futures.started(
+                        () -> preparer.prepare(participant.region(), part, participant::writeOnce))
+                .thenApply(Vote::toResponse)
+                .exceptionallyCompose(failure -> {
+                    ServerIsBusy busy = Vote.busyReason(failure);
+                    return busy == null
+                            ? CompletableFuture.failedFuture(failure)
+                            : CompletableFuture.completedFuture(
+                                    TxnPrepareResponse.newBuilder().setBusy(busy).build());
+                });
+    }
+
+    /**
+     * Returns the state of a transaction in its anchor region, which may prepare after the
+     * participants.
+     */
+    public TransactionTable.State stateOf(RegionPeer anchor, UUID id) {
+        return attempts.contains(id)
+                ? TransactionTable.State.PENDING
+                : anchor.stateMachine().transactions().stateOf(id);
     }
 
     /**

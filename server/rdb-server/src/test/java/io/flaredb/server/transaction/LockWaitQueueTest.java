@@ -76,6 +76,7 @@ class LockWaitQueueTest {
         return queue.write(
                 table,
                 new Command.CasPut(KEY, Bytes.wrap(new byte[2_000])),
+                WaitPolicy.DEFAULT,
                 () -> CompletableFuture.completedFuture(started.add("put")));
     }
 
@@ -93,6 +94,7 @@ class LockWaitQueueTest {
                 queue.write(
                         table,
                         reader(),
+                        WaitPolicy.DEFAULT,
                         () -> CompletableFuture.completedFuture(started.add("reader")));
         release();
         reader.join();
@@ -108,6 +110,7 @@ class LockWaitQueueTest {
                         .write(
                                 table,
                                 new Command.CasPut(KEY, KEY),
+                                WaitPolicy.DEFAULT,
                                 () ->
                                         attempts.incrementAndGet() < 3
                                                 ? CompletableFuture.failedFuture(

@@ -32,7 +32,7 @@ class TransactionCoordinatorTest {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final CommitPlan PLAN =
             new CommitPlan(
-                    List.of(new CasStep.Put(KEY, KEY, ExpiryChange.KEEP)), List.of(), 0, true);
+                    List.of(new CasStep.Put(KEY, KEY, ExpiryChange.KEEP)), List.of(), 0, true, 0);
 
     /** Records the commands, and lets the test decide their result. */
     private record DelayedWriter(
@@ -41,6 +41,11 @@ class TransactionCoordinatorTest {
             List<Command> commands,
             CompletableFuture<CommandResult> result)
             implements RegionWriter {
+        @Override
+        public RegionWriter with(WaitPolicy policy) {
+            return this;
+        }
+
         @Override
         public CompletableFuture<CommandResult> write(Command command) {
             commands.add(command);

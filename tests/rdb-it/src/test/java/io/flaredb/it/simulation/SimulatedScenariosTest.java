@@ -7,96 +7,16 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
-import io.flaredb.it.simulation.raft.SimulatedGroup;
-import io.flaredb.it.simulation.world.World;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.BooleanSupplier;
-import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
 
-/** Scripted schedules on the simulated cluster. Unlike a seed, they survive changes of the code. */
-class SimulatedScenariosTest {
-    private static final long BYTES_PER_KEY = 600L << 20;
-
-    @SuppressWarnings("NullAway.Init") // each test chooses its size
-    private SimulatedCluster cluster;
-
-    private void simulate(int stores, Runnable scenario) {
-        World run =
-                SimulationRun.inNewWorld(
-                        1,
-                        world -> {
-                            try (var started =
-                                    new SimulatedCluster(world, stores, List.of(), BYTES_PER_KEY)) {
-                                cluster = started;
-                                world.run(SECOND / 2);
-                                scenario.run();
-                            } finally {
-                                world.trace().forEach(System.out::println);
-                            }
-                        });
-        assertThat(run.violation()).isNull();
-    }
-
-    private void runUntil(BooleanSupplier condition) {
-        long endNanos = cluster.world.nowNanos() + 300 * SECOND;
-        while (!condition.getAsBoolean()) {
-            assertThat(cluster.world.violation()).isNull();
-            assertThat(cluster.world.nowNanos()).as("virtual time").isLessThan(endNanos);
-            cluster.world.run(SECOND / 100);
-        }
-    }
-
-    private <T> T complete(CompletableFuture<T> future) {
-        runUntil(future::isDone);
-        return future.join();
-    }
-
-    /** Runs until the schedulers have had time to start a step, and have finished all. */
-    private void awaitSchedulers() {
-        long before;
-        do {
-            before = count("PeerAddition FINISHED");
-            cluster.world.run(12 * SECOND);
-            SimulationRun.awaitConvergence(cluster, List.of());
-        } while (count("PeerAddition FINISHED") != before);
-    }
-
-    private long count(String state) {
-        return cluster.world.counts().getOrDefault(state, 0L);
-    }
-
-    private RegionPeer leaderOf(String key) {
-        Predicate<RegionPeer> owns = leader -> leader.range().contains(Bytes.utf8(key));
-        runUntil(() -> cluster.leaders().stream().anyMatch(owns));
-        return cluster.leaders().stream().filter(owns).findFirst().orElseThrow();
-    }
-
-    private CompletableFuture<?> split(String key) {
-        RegionPeer leader = leaderOf(key);
-        return cluster.storeOf(leader).node().rangeChanges().split(leader, Bytes.utf8(key), true);
-    }
-
-    private CompletableFuture<?> merge(String targetKey, String sourceKey) {
-        long source = leaderOf(sourceKey).id().value();
-        RegionPeer target = leaderOf(targetKey);
-        return cluster.storeOf(target).node().rangeChanges().merge(target, source);
-    }
-
-    private void put(String key) {
-        complete(
-                leaderOf(key)
-                        .propose(
-                                new RaftCommand.Write(
-                                        new Command.CasPut(Bytes.utf8(key), Bytes.EMPTY))));
-    }
+/** Scripted splits, merges and replica moves. */
+class SimulatedScenariosTest extends SimulatedScenario {
 
     private void protect(String prefix) {
         cluster.pd
@@ -105,10 +25,6 @@ class SimulatedScenariosTest {
                         SetRegionSettingRequest.newBuilder()
                                 .setProtectPrefix(ByteString.copyFromUtf8(prefix))
                                 .build());
-    }
-
-    private void setPaused(String scheduler, boolean paused) {
-        cluster.pd.driver().scheduling().setPaused(scheduler, paused);
     }
 
     /** Starts a split that the placement driver has admitted, and delays it. */
@@ -210,20 +126,6 @@ class SimulatedScenariosTest {
         return remaining.getAndSet(0) <= 0;
     }
 
-    private void electFollower(RegionId region) {
-        cluster.replicas().stream()
-                .filter(replica -> replica.id().equals(region) && !replica.isLeader())
-                .findFirst()
-                .flatMap(SimulatedCluster::groupOf)
-                .ifPresent(SimulatedGroup::forceElection);
-    }
-
-    private void pauseSchedulers() {
-        cluster.world.run(5 * SECOND);
-        List.of("merge", "balance-replicas", "balance-leaders")
-                .forEach(name -> setPaused(name, true));
-    }
-
     @Test
     void mergeEndsAfterElectionsInEveryState() {
         simulate(
@@ -294,21 +196,6 @@ class SimulatedScenariosTest {
                     assertThat(count("LeaderTransfer DRAINING_PROPOSALS")).isZero();
                     put("a");
                 });
-    }
-
-    private CompletableFuture<?> addPeer(String key, long store) {
-        RegionPeer leader = leaderOf(key);
-        return cluster.storeOf(leader).node().confChanges().addPeer(leader, store);
-    }
-
-    private void removePeer(String key, long store) {
-        RegionPeer leader = leaderOf(key);
-        complete(cluster.storeOf(leader).node().confChanges().removePeer(leader, store, true));
-    }
-
-    private void lead(String key, long store) {
-        RegionPeer leader = leaderOf(key);
-        complete(cluster.storeOf(leader).node().confChanges().transferLeader(leader, store));
     }
 
     /**

@@ -16,6 +16,7 @@ import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.NavigableMap;
@@ -40,14 +41,24 @@ final class SimulatedTransactions extends SimulatedWorkload {
     @Override
     CompletableFuture<?> runOperation(SimulatedClient client) {
         long startNanos = world.nowNanos();
+        RegionContext.Builder context = RegionContext.newBuilder();
+        if (world.chance(0.3)) {
+            world.reached("transaction has priority");
+            context.getPriorityBuilder()
+                    .setTimestamp(startNanos)
+                    .setDurationMs(world.random().nextInt(3_000))
+                    .setExclusive(world.chance(0.5));
+        }
         NavigableMap<String, CompletableFuture<CasGetResponse>> reads = new TreeMap<>();
         for (int i = world.random().nextInt(4); i >= 0; i--) {
             reads.computeIfAbsent(
-                    chooseKey("list" + startNanos / KEY_LIFETIME_NANOS), key -> read(client, key));
+                    chooseKey("list" + startNanos / KEY_LIFETIME_NANOS),
+                    key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
                 .thenCompose(_ -> {
                     Attempt attempt = new Attempt();
+                    attempt.request.setPriority(context.getPriority().getTimestamp());
                     reads.forEach((key, read) -> attempt.add(key, read.join()));
                     return attempt.commit(client, reads.firstKey());
                 });
@@ -132,8 +143,13 @@ final class SimulatedTransactions extends SimulatedWorkload {
 
     @Override
     CompletableFuture<CasGetResponse> read(SimulatedClient client, String key) {
+        return read(client, key, RegionContext.getDefaultInstance());
+    }
+
+    private CompletableFuture<CasGetResponse> read(
+            SimulatedClient client, String key, RegionContext context) {
         long startNanos = world.nowNanos();
-        return get(client, key)
+        return get(client, key, context)
                 .thenApply(response -> {
                     history.add(
                             new ListTransaction(

@@ -14,6 +14,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
@@ -107,10 +108,15 @@ abstract class SimulatedWorkload {
     }
 
     final CompletableFuture<CasGetResponse> get(SimulatedClient client, String key) {
+        return get(client, key, RegionContext.getDefaultInstance());
+    }
+
+    final CompletableFuture<CasGetResponse> get(
+            SimulatedClient client, String key, RegionContext context) {
         return send(
                 client,
                 KvMethod.CAS_GET,
-                CasGetRequest.newBuilder().setKey(utf8(key)).build(),
+                CasGetRequest.newBuilder().setContext(context).setKey(utf8(key)).build(),
                 key);
     }
 

@@ -18,6 +18,7 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
@@ -35,8 +36,10 @@ import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.Reservation;
+import io.flaredb.proto.kv.TransactionPriority;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -338,6 +341,18 @@ public final class AsyncCasClient implements AsyncCasKv {
     @Override
     public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
         return scanner.scan(range, options);
+    }
+
+    /** Returns a client whose reads reserve their keys for a transaction. */
+    public AsyncCasClient with(TransactionPriority priority) {
+        return new AsyncCasClient(
+                new ContextSender(
+                        RegionContext.newBuilder().setPriority(priority).build(), leaderKv),
+                leaderKv,
+                runner,
+                retry,
+                updates,
+                functionExecutor);
     }
 
     public RangeScanner<VersionedEntry> scanner() {

@@ -12,6 +12,7 @@ import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.session.RequestTicket;
 import io.flaredb.client.internal.snapshot.PinnedSender;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
@@ -89,7 +90,15 @@ public final class BackendClusterClient implements ClusterClient {
                 sender = new PinnedSender(sender, snapshot, () -> false);
             }
             if (!user.getOnBehalfOf().isEmpty()) {
-                sender = new OnBehalfOfSender(user, sender);
+                sender = new ContextSender(user, sender);
+            }
+            if (method.context(request).hasPriority()) {
+                sender =
+                        new ContextSender(
+                                RegionContext.newBuilder()
+                                        .setPriority(method.context(request).getPriority())
+                                        .build(),
+                                sender);
             }
             return new ForwardedRequest(sender, deadline, limit).start(method, request);
         });
@@ -218,7 +227,7 @@ public final class BackendClusterClient implements ClusterClient {
                 (key, request, deadline) ->
                         streams.open(
                                 key,
-                                region -> request.apply(OnBehalfOfSender.withUser(region, user)),
+                                region -> request.apply(ContextSender.withFields(region, user)),
                                 deadline);
         return watches.newWatcher(asUser, range, options, consumer);
     }

@@ -8,7 +8,6 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.operation.ArgumentValidator;
-import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -31,7 +30,7 @@ import java.util.function.Supplier;
  * @param executor completes the reads
  */
 record OptimisticTransaction(
-        ReadWriteSet state, AsyncCasClient cas, Deadline deadline, Executor executor)
+        ReadWriteSet state, PriorityTracker priority, Deadline deadline, Executor executor)
         implements AsyncTransaction {
     @Override
     public void put(Bytes key, Bytes value, Expiry expiry) {
@@ -54,7 +53,9 @@ record OptimisticTransaction(
             var known = state.known(List.of(key));
             return known.containsKey(key)
                     ? CompletableFuture.completedFuture(known.get(key))
-                    : cas.read(key, deadline).thenApply(value -> state.addRead(key, value));
+                    : priority.readerOf(List.of(key))
+                            .read(key, deadline)
+                            .thenApply(value -> state.addRead(key, value));
         });
     }
 
@@ -63,7 +64,8 @@ record OptimisticTransaction(
         return start(() -> {
             List<Bytes> wanted = List.copyOf(keys);
             var known = state.known(wanted);
-            return cas.readAll(
+            return priority.readerOf(wanted)
+                    .readAll(
                             wanted.stream().filter(key -> !known.containsKey(key)).toList(),
                             deadline)
                     .thenApply(stored -> {
@@ -92,7 +94,8 @@ record OptimisticTransaction(
             long limit =
                     Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
                             + written.values().stream().filter(Optional::isEmpty).count();
-            return cas.scanner()
+            return priority.readerOf(range)
+                    .scanner()
                     .scanAll(range, options.withLimit(limit), deadline)
                     .thenApply(stored -> {
                         List<VersionedEntry> visible = merge(stored, written, options);

@@ -64,14 +64,19 @@ public final class TransactionRunner {
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body, Executor executor) {
         ConflictQueue.Ticket ticket = conflicts.newTicket();
+        PriorityTracker priority = new PriorityTracker(cas);
         return runner.start(
                 "transaction",
                 deadline -> {
                     Supplier<CompletableFuture<Committed<T>>> run =
                             () ->
                                     ticket.awaitRun(deadline)
+                                            .thenCompose(
+                                                    unused -> priority.beginRun(backend, deadline))
                                             .thenCompose(unused ->
-                                                    runOnce(body, executor, ticket, deadline));
+                                                    runOnce(
+                                                            body, executor, ticket, priority,
+                                                            deadline));
                     return retry.run(deadline, run)
                             .whenComplete((result, error) -> ticket.release());
                 });
@@ -81,17 +86,18 @@ public final class TransactionRunner {
             Function<AsyncTransaction, ? extends CompletionStage<T>> body,
             Executor executor,
             ConflictQueue.Ticket ticket,
+            PriorityTracker priority,
             Deadline deadline) {
         ReadWriteSet state = new ReadWriteSet();
-        AsyncTransaction tx = new OptimisticTransaction(state, cas, deadline, readExecutor);
+        AsyncTransaction tx = new OptimisticTransaction(state, priority, deadline, readExecutor);
         try {
             return CompletableFuture.supplyAsync(() -> body.apply(tx), executor)
                     .<T>thenCompose(stage -> withDeadline(stage, deadline))
                     .handle((value, error) ->
                             error == null
-                                    ? commit(state, value, ticket, deadline)
+                                    ? commit(state, value, ticket, priority, deadline)
                                     : this.<Committed<T>>failIfConsistent(
-                                            state, Futures.unwrap(error), deadline))
+                                            state, Futures.unwrap(error), priority, deadline))
                     .thenCompose(result -> result);
         } catch (RejectedExecutionException e) {
             throw new UnavailableException(
@@ -113,21 +119,26 @@ public final class TransactionRunner {
     }
 
     private <T extends @Nullable Object> CompletableFuture<Committed<T>> commit(
-            ReadWriteSet state, T value, ConflictQueue.Ticket ticket, Deadline deadline) {
+            ReadWriteSet state,
+            T value,
+            ConflictQueue.Ticket ticket,
+            PriorityTracker priority,
+            Deadline deadline) {
         CommitRequest request = state.close(/* withWrites= */ true);
         if (request.getOperationsCount() + request.getRangesCount() == 0) {
             return backend.timestamps(1, deadline)
                     .thenApply(range -> new Committed<>(value, range.first()));
         }
         if (!ticket.mayCommit(request)) {
-            throw conflict();
+            throw conflict(request, priority);
         }
-        return send(request, deadline)
+        return send(request, priority, deadline)
                 .thenCompose(response ->
                         KvMessageMapper.toOutcome(response) instanceof WriteOutcome.Commit commit
                                 ? CompletableFuture.completedFuture(
                                         new Committed<>(value, commit.timestamp()))
-                                : failIfConsistent(state, ExpiryMapper.cannotAttach(), deadline));
+                                : failIfConsistent(
+                                        state, ExpiryMapper.cannotAttach(), priority, deadline));
     }
 
     /**
@@ -135,13 +146,15 @@ public final class TransactionRunner {
      * existed.
      */
     private <R> CompletableFuture<R> failIfConsistent(
-            ReadWriteSet state, Throwable failure, Deadline deadline) {
+            ReadWriteSet state, Throwable failure, PriorityTracker priority, Deadline deadline) {
         CommitRequest reads = state.close(/* withWrites= */ false);
+        // One read is always consistent, but the validation also ends its reservation.
+        int maxUnvalidated = priority.timestamp() == 0 ? 1 : 0;
         if (failure instanceof UnavailableException
-                || (reads.getOperationsCount() <= 1 && reads.getRangesCount() == 0)) {
+                || (reads.getOperationsCount() <= maxUnvalidated && reads.getRangesCount() == 0)) {
             return CompletableFuture.failedFuture(failure);
         }
-        return send(reads, deadline)
+        return send(reads, priority, deadline)
                 .handle((response, error) -> {
                     if (error == null) {
                         throw new CompletionException(failure);
@@ -159,7 +172,8 @@ public final class TransactionRunner {
     }
 
     /** Sends a commit. A conflict fails with {@link RetryableException}. */
-    private CompletableFuture<CommitResponse> send(CommitRequest request, Deadline deadline) {
+    private CompletableFuture<CommitResponse> send(
+            CommitRequest request, PriorityTracker priority, Deadline deadline) {
         if (deadline.isExpired()) {
             return CompletableFuture.failedFuture(timedOut(deadline));
         }
@@ -171,6 +185,7 @@ public final class TransactionRunner {
                                 request.toBuilder()
                                         .setContext(region.context())
                                         .setRequestId(id)
+                                        .setPriority(priority.timestamp())
                                         .build(),
                         response -> response,
                         KvMessageMapper::toOutcome);
@@ -181,7 +196,7 @@ public final class TransactionRunner {
                         throw new CompletionException(failureOf(request, Futures.unwrap(error)));
                     }
                     if (response.hasConflict()) {
-                        throw conflict();
+                        throw conflict(request, priority);
                     }
                     return response;
                 });
@@ -199,7 +214,8 @@ public final class TransactionRunner {
                 : cause;
     }
 
-    private static RetryableException conflict() {
+    private static RetryableException conflict(CommitRequest request, PriorityTracker priority) {
+        priority.onConflict(request);
         return new RetryableException("the transaction kept conflicting with other writes");
     }
 

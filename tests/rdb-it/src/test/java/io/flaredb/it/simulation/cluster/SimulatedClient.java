@@ -109,7 +109,7 @@ public final class SimulatedClient implements ClusterClient {
                 with(
                         request,
                         "context",
-                        RegionContext.newBuilder()
+                        method.context(request).toBuilder()
                                 .setRegionId(region.getId())
                                 .setRegionEpoch(region.getEpoch())
                                 .build());

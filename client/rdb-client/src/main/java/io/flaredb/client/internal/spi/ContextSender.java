@@ -1,9 +1,6 @@
-package io.flaredb.client.internal.store;
+package io.flaredb.client.internal.spi;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.KvWrite;
-import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
@@ -13,10 +10,10 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names a user and the user's token in every request that it sends. The receiving store then runs
- * the request with the permissions of that user instead of those of the forwarding node.
+ * Adds fields to the context of every request that it sends, such as the user for whom a node
+ * forwards it.
  */
-record OnBehalfOfSender(RegionContext user, KvSender sender) implements KvSender {
+public record ContextSender(RegionContext fields, KvSender sender) implements KvSender {
 
     @Override
     public boolean hasCallerId() {
@@ -25,7 +22,7 @@ record OnBehalfOfSender(RegionContext user, KvSender sender) implements KvSender
 
     @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
-        return sender.locate(key, deadline).thenApply(this::withUser);
+        return sender.locate(key, deadline).thenApply(this::withFields);
     }
 
     @Override
@@ -36,7 +33,7 @@ record OnBehalfOfSender(RegionContext user, KvSender sender) implements KvSender
             BiFunction<RegionRef, R, T> result,
             Deadline deadline) {
         return sender.read(
-                method, key, region -> request.apply(withUser(region)), result, deadline);
+                method, key, region -> request.apply(withFields(region)), result, deadline);
     }
 
     @Override
@@ -46,21 +43,21 @@ record OnBehalfOfSender(RegionContext user, KvSender sender) implements KvSender
                 new KvWrite<Q, R, T>(
                         write.method(),
                         write.keys(),
-                        (region, id) -> write.request().apply(withUser(region), id),
+                        (region, id) -> write.request().apply(withFields(region), id),
                         write.result(),
                         write.outcome()),
                 deadline);
     }
 
-    private RegionRef withUser(RegionRef region) {
-        return withUser(region, user);
+    private RegionRef withFields(RegionRef region) {
+        return withFields(region, fields);
     }
 
-    /** Returns the region with a request context that names the user. */
-    static RegionRef withUser(RegionRef region, RegionContext user) {
+    /** Returns the region with a request context that has these fields. */
+    public static RegionRef withFields(RegionRef region, RegionContext fields) {
         return new RegionRef.Plain(
                 region.regionId(),
                 region.range(),
-                region.context().toBuilder().mergeFrom(user).build());
+                region.context().toBuilder().mergeFrom(fields).build());
     }
 }

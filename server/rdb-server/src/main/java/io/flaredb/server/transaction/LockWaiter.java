@@ -1,0 +1,114 @@
+package io.flaredb.server.transaction;
+
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.transaction.BlockedException;
+import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.net.flow.Futures;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A request in a {@link RegionWaitQueue}. Its mutable fields are confined to that queue's thread.
+ */
+final class LockWaiter<R> {
+    /** Lets a transaction that has already been decided release its locks. */
+    private static final Duration PARALLEL_WAIT = Duration.ofMillis(20);
+
+    private static final Duration RESERVATION_WAIT_WITH_LOCKS = Duration.ofMillis(50);
+
+    /**
+     * An extension blocks commands without a lock, so only another log entry shows when they may
+     * run.
+     */
+    private static final Duration EXTENSION_RETRY_DELAY = Duration.ofMillis(100);
+
+    final Footprint footprint;
+    final @Nullable Command command; // null for a read
+    final WaitPolicy policy;
+    final long startNanos;
+    final CompletableFuture<R> result = new CompletableFuture<>();
+
+    /** Completes when the queue no longer refers to this waiter. */
+    final CompletableFuture<Boolean> removed = new CompletableFuture<>();
+
+    boolean running;
+    boolean delayedByReservation;
+    private final Supplier<CompletableFuture<R>> operation;
+    private boolean delayedByReader;
+    private long delayedUntilNanos;
+    private long nextAttemptNanos;
+
+    LockWaiter(
+            Footprint footprint,
+            @Nullable Command command,
+            WaitPolicy policy,
+            Supplier<CompletableFuture<R>> operation,
+            long nowNanos) {
+        this.footprint = footprint;
+        this.command = command;
+        this.policy = policy;
+        this.operation = operation;
+        this.startNanos = nowNanos;
+        this.delayedUntilNanos = nowNanos;
+        this.nextAttemptNanos = nowNanos;
+    }
+
+    boolean isPrepare() {
+        return command instanceof Command.Prepare;
+    }
+
+    boolean isWaiting() {
+        return !running && !result.isDone();
+    }
+
+    /** Also follows a write that has timed out, so that its retry finds the keys free. */
+    void checkReservations(ReadReservations reservations, long nowNanos) {
+        if (command == null || !(isWaiting() || delayedByReservation)) {
+            return;
+        }
+        if (delayedByReservation) {
+            delayedUntilNanos = nowNanos;
+        }
+        if (nowNanos - startNanos >= ReadReservations.MAX_DURATION.toNanos()) {
+            reservations.revoke(footprint, policy.priority());
+        }
+        ReadReservations.Conflict conflict = reservations.conflictOf(footprint, policy.priority());
+        delayedByReservation = conflict != ReadReservations.Conflict.NONE;
+        delayedByReader |= conflict == ReadReservations.Conflict.SHARED;
+    }
+
+    /** After readers have delayed a write, they cannot reserve its keys for the same time again. */
+    boolean isCoolingDown(long nowNanos) {
+        return delayedByReader
+                && !delayedByReservation
+                && nowNanos - delayedUntilNanos < delayedUntilNanos - startNanos;
+    }
+
+    boolean hasTimedOut(Duration maxWait, long nowNanos) {
+        if (policy.held() == WaitPolicy.HeldLocks.ANY_KEYS) {
+            return nowNanos - startNanos > PARALLEL_WAIT.toNanos();
+        }
+        return delayedByReservation
+                ? policy.held() == WaitPolicy.HeldLocks.LOWER_KEYS
+                        && nowNanos - startNanos > RESERVATION_WAIT_WITH_LOCKS.toNanos()
+                : nowNanos - delayedUntilNanos > maxWait.toNanos();
+    }
+
+    boolean isDue(long nowNanos) {
+        return !delayedByReservation && nowNanos - nextAttemptNanos >= 0;
+    }
+
+    CompletableFuture<R> start(long nowNanos) {
+        running = true;
+        if (command instanceof Command.Extension) {
+            nextAttemptNanos = nowNanos + EXTENSION_RETRY_DELAY.toNanos();
+        }
+        return Futures.started(operation);
+    }
+
+    void reject() {
+        result.completeExceptionally(new BlockedException());
+    }
+}

@@ -1,0 +1,110 @@
+package io.flaredb.it.simulation;
+
+import static io.flaredb.it.simulation.world.World.SECOND;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Scripted commits and reservations. */
+class SimulatedCommitsTest extends SimulatedScenario {
+    private long version(String key) {
+        return complete(
+                        send(
+                                KvMethod.CAS_GET,
+                                CasGetRequest.newBuilder()
+                                        .setKey(ByteString.copyFromUtf8(key))
+                                        .build(),
+                                key))
+                .getVersion();
+    }
+
+    private CompletableFuture<CasGetResponse> reserve(
+            String key, long timestamp, int millis, boolean exclusive) {
+        var request = CasGetRequest.newBuilder().setKey(ByteString.copyFromUtf8(key));
+        request.getContextBuilder()
+                .getPriorityBuilder()
+                .setTimestamp(timestamp)
+                .setDurationMs(millis)
+                .setElapsedMs(-1)
+                .setExclusive(exclusive);
+        return send(KvMethod.CAS_GET, request.build(), key);
+    }
+
+    /** The recovery of a participant asks the anchor before that has its own locks. */
+    @Test
+    void participantsPrepareAndKeepTheirLocksWhileTheAnchorWaits() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "m", "z");
+                    complete(reserve("a", 1, 500, false));
+                    cluster.store(1).process().stall("lock-waits", 3 * SECOND / 2);
+                    var commit = commit("a", "m", "z");
+                    cluster.world.run(SECOND);
+                    assertThat(List.of(hasLocks("a"), hasLocks("m"), hasLocks("z")))
+                            .containsExactly(false, true, true);
+
+                    assertThat(complete(commit).hasTimestamp()).isTrue();
+                    assertThat(List.of(version("a"), version("m"), version("z"))).containsOnly(1L);
+                });
+    }
+
+    @Test
+    void transactionsThatLockEachOtherOutCommitInKeyOrder() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "b", "c", "y", "z");
+                    Stream.of("a", "b", "c", "a", "b", "c")
+                            .map(anchor -> commit(anchor, "y", "z"))
+                            .toList()
+                            .forEach(this::complete);
+                    assertThat(List.of(version("y"), version("z"))).containsOnly(6L);
+                });
+    }
+
+    @Test
+    void exclusiveReservationsAreGrantedByAge() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserve("a", 1, 400, true));
+                    var younger = reserve("a", 3, 400, true);
+                    cluster.world.run(SECOND / 10);
+                    complete(reserve("a", 2, 400, true));
+                    assertThat(younger).isNotDone();
+                    complete(younger);
+                });
+    }
+
+    /** The reader claims to be the oldest transaction, and never stops renewing its reservation. */
+    @Test
+    void readerCannotStarveWriters() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "z");
+                    for (String[] keys : new String[][] {{"z"}, {"a", "z"}}) {
+                        long before = version("z");
+                        complete(reserve("z", 1, -1, false));
+                        CompletableFuture<?> write = commit(keys);
+                        for (int i = 0; i < 100; i++) {
+                            var _ = reserve("z", 1, -1, false);
+                            cluster.world.run(SECOND / 10);
+                            if (write.isDone()) {
+                                write = commit(keys);
+                            }
+                        }
+                        assertThat(version("z") - before).isGreaterThan(15);
+                    }
+                });
+    }
+}
