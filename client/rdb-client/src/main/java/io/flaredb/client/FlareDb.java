@@ -1,5 +1,6 @@
 package io.flaredb.client;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
 import io.flaredb.client.backup.Backups;
@@ -164,7 +165,24 @@ public interface FlareDb extends AutoCloseable {
      * @throws RequestRejectedException if 256 snapshots are open. Users who are not administrators
      *     may have 16 each and 128 together
      */
-    Snapshot snapshot(Duration lifetime);
+    default Snapshot snapshot(Duration lifetime) {
+        return snapshot(KeyRange.ALL, lifetime);
+    }
+
+    /**
+     * Opens a snapshot of a range that lasts 5 minutes. See {@link #snapshot(KeyRange, Duration)}.
+     */
+    default Snapshot snapshot(KeyRange range) {
+        return snapshot(range, Snapshot.DEFAULT_LIFETIME);
+    }
+
+    /**
+     * Like {@link #snapshot(Duration)}, but pauses and needs only the regions that overlap a range.
+     * A read beyond the range throws {@link InvalidRequestException}.
+     *
+     * @throws InvalidRequestException if the range is empty
+     */
+    Snapshot snapshot(KeyRange range, Duration lifetime);
 
     /** The asynchronous form of {@link #snapshot()}. */
     default CompletableFuture<Snapshot> snapshotAsync() {
@@ -172,7 +190,17 @@ public interface FlareDb extends AutoCloseable {
     }
 
     /** The asynchronous form of {@link #snapshot(Duration)}. */
-    CompletableFuture<Snapshot> snapshotAsync(Duration lifetime);
+    default CompletableFuture<Snapshot> snapshotAsync(Duration lifetime) {
+        return snapshotAsync(KeyRange.ALL, lifetime);
+    }
+
+    /** The asynchronous form of {@link #snapshot(KeyRange)}. */
+    default CompletableFuture<Snapshot> snapshotAsync(KeyRange range) {
+        return snapshotAsync(range, Snapshot.DEFAULT_LIFETIME);
+    }
+
+    /** The asynchronous form of {@link #snapshot(KeyRange, Duration)}. */
+    CompletableFuture<Snapshot> snapshotAsync(KeyRange range, Duration lifetime);
 
     /** Returns the interface for locks, leader elections and prefix caches. */
     Recipes recipes();

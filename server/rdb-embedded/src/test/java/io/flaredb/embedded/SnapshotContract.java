@@ -88,6 +88,36 @@ abstract class SnapshotContract {
         }
     }
 
+    @Test
+    void snapshotOfARangeRejectsOtherKeysAndFollowsSplitsAndMerges() {
+        putAll(OLD);
+        KeyRange range = new KeyRange(utf8("h"), utf8("q"));
+        try (Snapshot snapshot = db.snapshot(range)) {
+            putAll(NEW);
+            long middle = db.cluster().regions().get(1).id();
+            db.cluster().mergeRegions(middle, db.cluster().splitRegion(utf8("gg")));
+            snapshot.renew();
+
+            for (boolean reverse : List.of(false, true)) {
+                assertThat(snapshot.scan(range, ScanOptions.DEFAULT.withReverse(reverse)))
+                        .extracting(VersionedEntry::value)
+                        .containsExactly(OLD);
+            }
+            for (Runnable read :
+                    List.<Runnable>of(
+                            () -> snapshot.get(A),
+                            () -> snapshot.raw().get(Z),
+                            () -> snapshot.batchGet(List.of(utf8("p"), Z)),
+                            () -> snapshot.count(new KeyRange(utf8("h"), Z)))) {
+                assertThatThrownBy(read::run)
+                        .isInstanceOf(InvalidRequestException.class)
+                        .hasMessageContaining("not within the range of the snapshot");
+            }
+        }
+        assertThatThrownBy(() -> db.snapshot(new KeyRange(Z, A)))
+                .isInstanceOf(InvalidRequestException.class);
+    }
+
     private static <V, E> void assertReads(SnapshotReader<V, E> reader, List<E> expected) {
         assertThat(reader.scan(KeyRange.ALL)).containsExactlyElementsOf(expected);
         assertThat(reader.scan(KeyRange.ALL, 2)).isEqualTo(expected.subList(0, 2));

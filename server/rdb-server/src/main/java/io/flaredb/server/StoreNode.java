@@ -201,7 +201,7 @@ public final class StoreNode implements AutoCloseable {
                         onFatal);
         this.snapshots =
                 new SnapshotCoordinator(
-                        router, this::cluster, options.environment().newMetricGroup());
+                        loop, router, this::cluster, options.environment().newMetricGroup());
         this.snapshotSteps =
                 new SnapshotParticipant(
                         scheduler,
@@ -209,7 +209,6 @@ public final class StoreNode implements AutoCloseable {
                         router,
                         this::regions,
                         readPool,
-                        transactions::finishCommits,
                         options.environment().newMetricGroup());
         this.traffic = new TrafficMeter(options.environment().clock()::nanoTime);
         this.handler =

@@ -204,9 +204,7 @@ class ArchitectureTest {
                                                 && !target.getFullName().endsWith("Executor)"))))
                 .containsExactlyInAnyOrder(
                         // Read snapshots.
-                        "SnapshotCoordinator",
-                        "SnapshotProtocol",
-                        "WriteHold",
+
                         // Watches and forwarding.
                         "RangeIndex",
                         "StreamScheduler",

@@ -115,8 +115,11 @@ public final class ExportCommand extends ClientCommand {
     }
 
     private void export(FlareDb db, KeyRange range, OutputStream destination) throws IOException {
+        if (range.isEmpty()) {
+            return;
+        }
         OutputStream out = new BufferedOutputStream(destination, 64 * 1024);
-        try (Snapshot snapshot = db.snapshot();
+        try (Snapshot snapshot = db.snapshot(range);
                 ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
                 ProgressBar bar = ProgressBar.ofKeys(options.environment())) {
             // A slow consumer blocks this thread. If all renewals fail, the next read reports it.

@@ -8,8 +8,8 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * A consistent read-only view of all regions at one timestamp. Its own read methods read CAS keys,
- * and {@link #raw} reads raw keys.
+ * A consistent read-only view of all keys, or of a range, at one timestamp. Its own read methods
+ * read CAS keys, and {@link #raw} reads raw keys.
  *
  * <p>It contains every write that was acknowledged before it was opened, and never a write without
  * the writes that completed before that write began. A transaction or CAS batch is visible

@@ -160,14 +160,9 @@ public final class ApplyBatch implements AutoCloseable {
         return new RangeChangeExecutor(replicas, region, storage, sessions, transactions, observer);
     }
 
-    /**
-     * Executes the replicated part of {@link RaftCommand.Cut}. Returns false for a duplicate or an
-     * outdated cut.
-     */
-    boolean raiseCutTimestamp(long timestamp) {
-        long last = storage.variable(RegionVariable.CUT_TIMESTAMP);
+    /** Executes the replicated part of {@link RaftCommand.Cut}. */
+    void raiseCutTimestamp(long timestamp) {
         storage.raise(RegionVariable.CUT_TIMESTAMP, timestamp);
-        return Long.compareUnsigned(timestamp, last) > 0;
     }
 
     /**

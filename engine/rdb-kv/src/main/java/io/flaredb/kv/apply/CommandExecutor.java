@@ -194,12 +194,7 @@ final class CommandExecutor {
         if (needsLocks && transactions.part(decision.id()) == null) {
             throw new BlockedException();
         }
-        if (decision.result() instanceof CommandResult.Committed committed
-                && Long.compareUnsigned(
-                                committed.timestamp(), batch.variable(RegionVariable.CUT_TIMESTAMP))
-                        < 0) {
-            throw new BlockedException(); // a snapshot with a later timestamp lacks these writes
-        }
+
         if (decision.commits() && !decision.participants().isEmpty()) {
             transactions.addCommit(decision); // first, so that the transaction is never absent
         }

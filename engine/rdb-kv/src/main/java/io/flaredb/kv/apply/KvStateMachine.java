@@ -298,13 +298,11 @@ public final class KvStateMachine {
                     }
                     case RaftCommand.PinCommand command -> {
                         batch.beginEntry(entry.index());
-                        boolean isOutdated =
-                                command instanceof RaftCommand.Cut
-                                        && !batch.raiseCutTimestamp(command.timestamp());
-                        batch.commit();
-                        if (!isOutdated) {
-                            admin.updatePins(command, entry.index());
+                        if (command instanceof RaftCommand.Cut) {
+                            batch.raiseCutTimestamp(command.timestamp());
                         }
+                        batch.commit();
+                        admin.updatePins(command, entry.index());
                         results.add(DONE);
                         return;
                     }

@@ -15,7 +15,8 @@ final class PinCommandCodec {
         int body =
                 switch (command) {
                     case RaftCommand.Cut cut ->
-                            Integer.BYTES
+                            CommandCodec.rangeSize(cut.range())
+                                    + Integer.BYTES
                                     + cut.handles().stream()
                                             .mapToInt(each ->
                                                     ownerSize(each.owner()) + 2 * Long.BYTES + 1)
@@ -27,8 +28,9 @@ final class PinCommandCodec {
 
     static ByteBuffer put(ByteBuffer out, RaftCommand.PinCommand command) {
         switch (command) {
-            case RaftCommand.Cut(long timestamp, var handles) -> {
-                out.put(CUT).putLong(timestamp).putInt(handles.size());
+            case RaftCommand.Cut(long timestamp, var range, var handles) -> {
+                CommandCodec.putRange(out.put(CUT).putLong(timestamp), range)
+                        .putInt(handles.size());
                 for (SnapshotHandle each : handles) {
                     putOwner(out, each.owner())
                             .putLong(each.id())
@@ -49,6 +51,7 @@ final class PinCommandCodec {
         return tag == CUT
                 ? new RaftCommand.Cut(
                         timestamp,
+                        CommandCodec.getRange(in),
                         RaftCommandCodec.getList(
                                 in, SnapshotHandle.MAX_OPEN, PinCommandCodec::getHandle))
                 : new RaftCommand.UpdatePin(timestamp, getOwner(in), in.getLong(), in.get() != 0);

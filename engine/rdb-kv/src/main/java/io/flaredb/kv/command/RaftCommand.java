@@ -1,6 +1,7 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.RegionBounds;
@@ -279,8 +280,8 @@ public sealed interface RaftCommand {
         long timestamp();
     }
 
-    /** Pins the data at this log index, and blocks later commits below the timestamp. */
-    record Cut(long timestamp, List<SnapshotHandle> handles) implements PinCommand {
+    /** Pins the data of a range at this log index. The range may extend beyond the region. */
+    record Cut(long timestamp, KeyRange range, List<SnapshotHandle> handles) implements PinCommand {
         public Cut {
             handles = List.copyOf(handles);
         }

@@ -10,7 +10,6 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.SnapshotHandle;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -91,18 +90,6 @@ class TransactionCommandsTest extends StateMachineFixture {
                 .isEqualTo(
                         new ApplyResult.Completed(
                                 new DedupResult.Applied(new CommandResult.Swapped(2))));
-    }
-
-    @Test
-    void cutBlocksACommitBelowItsTimestampEvenAfterARestart() {
-        apply(prepare(FIRST, put(A)));
-        log(new RaftCommand.Cut(10, List.of()));
-        reopen();
-
-        assertThat(log(COMMIT)).isEqualTo(BLOCKED);
-        assertThat(engine.getVersioned(A)).isNull();
-        assertThat(log(new Command.Decide(FIRST, new CommandResult.Committed(11), List.of())))
-                .isNotEqualTo(BLOCKED);
     }
 
     @Test
@@ -223,19 +210,5 @@ class TransactionCommandsTest extends StateMachineFixture {
             batch.commit();
         }
         table().checkNotAttaching(lease);
-    }
-
-    /** A replica that has lost its pin would otherwise pin later data under the old timestamp. */
-    @Test
-    void delayedDuplicateOfACutPinsNothing() {
-        var cut = new RaftCommand.Cut(5, List.of(new SnapshotHandle("", 1, 1_000, false)));
-        RecordingAdmin admin = new RecordingAdmin();
-        machine(engine)
-                .apply(
-                        List.of(
-                                new KvStateMachine.CommittedEntry(1, cut),
-                                new KvStateMachine.CommittedEntry(2, cut)),
-                        admin);
-        assertThat(admin.calls).containsExactly("updatePins at 1");
     }
 }

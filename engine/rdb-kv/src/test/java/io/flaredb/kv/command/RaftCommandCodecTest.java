@@ -109,6 +109,7 @@ class RaftCommandCodecTest {
                 new RaftCommand.MarkWatched(),
                 new RaftCommand.Cut(
                         7,
+                        KeyRange.startingWith(Bytes.utf8("app/")),
                         List.of(
                                 new SnapshotHandle("zoë", -1, 1_000, true),
                                 new SnapshotHandle("", 2, 3, false))),

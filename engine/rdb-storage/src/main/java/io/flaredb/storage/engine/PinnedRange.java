@@ -85,7 +85,18 @@ public final class PinnedRange implements KvView, AutoCloseable {
         return new PinnedRange(Stream.concat(parts.stream(), right.parts.stream()).toList());
     }
 
+    private static IllegalArgumentException outside(String subject) {
+        return new IllegalArgumentException(
+                subject
+                        + " is not within the range of the snapshot; open a snapshot of a wider range");
+    }
+
     private List<Part> partsIn(KeyRange range) {
+        if (!range.isEmpty() && !covers(range)) {
+            throw outside(
+                    "the range from %s to %s"
+                            .formatted(range.startInclusive(), range.endExclusive()));
+        }
         return parts.stream()
                 .map(part ->
                         new Part(part.range().intersect(range), part.view(), part.timeMillis()))
@@ -97,7 +108,7 @@ public final class PinnedRange implements KvView, AutoCloseable {
         return parts.stream()
                 .filter(part -> part.range().contains(key))
                 .findFirst()
-                .orElseGet(parts::getFirst);
+                .orElseThrow(() -> outside("key " + key));
     }
 
     private Part firstPartOf(List<Bytes> keys) {

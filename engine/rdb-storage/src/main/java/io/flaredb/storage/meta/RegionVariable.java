@@ -17,7 +17,7 @@ public enum RegionVariable {
     /** 1 if the replicas retain the region's changes for watchers. */
     WATCHED(StateKey.Kind.WATCHED),
 
-    /** The timestamp of the last read snapshot. Later transactions must commit above it. */
+    /** The highest timestamp of a read snapshot. */
     CUT_TIMESTAMP(StateKey.Kind.CUT_TIMESTAMP),
 
     /** The last attempt to restore a backup into the region. */

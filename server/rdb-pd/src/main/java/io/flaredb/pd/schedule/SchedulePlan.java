@@ -147,16 +147,18 @@ final class SchedulePlan {
         switch (step) {
             case AddReplica add -> {
                 replicaSteps++;
-                accountReplica(region, add.to(), true);
+                accountReplica(region, add.to(), true, 1);
             }
             case MoveReplica move -> {
-                replicaSteps++;
-                accountReplica(region, move.to(), true);
-                accountReplica(region, move.from(), false);
+                // After the copy, a move may wait for a backup, and must not delay repairs.
+                int steps = region.stores.contains(store(move.to())) ? 0 : 1;
+                replicaSteps += steps;
+                accountReplica(region, move.to(), true, steps);
+                accountReplica(region, move.from(), false, steps);
             }
             case RemoveReplica remove -> {
                 replicaSteps++;
-                accountReplica(region, remove.from(), false);
+                accountReplica(region, remove.from(), false, 1);
             }
             case Step.Merge _ -> merges++;
             case TransferLeader transfer -> {
@@ -174,10 +176,10 @@ final class SchedulePlan {
     }
 
     /** Counts one half of a replica step, which the region may already reflect. */
-    private void accountReplica(RegionPlacement region, long storeId, boolean present) {
+    private void accountReplica(RegionPlacement region, long storeId, boolean present, int steps) {
         StoreLoad store = store(storeId);
         indexes.forEach(index -> index.remove(store));
-        store.replicaSteps++;
+        store.replicaSteps += steps;
         if (region.stores.contains(store) != present) {
             int sign = present ? 1 : -1;
             store.weight += sign * region.weight;

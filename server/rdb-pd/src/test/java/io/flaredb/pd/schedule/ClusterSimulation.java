@@ -317,7 +317,13 @@ final class ClusterSimulation {
     private void checkLimits() {
         Map<Long, Integer> incoming = new HashMap<>();
         int total = 0;
+        int copied = 0;
         for (RunningStep running : inFlight.values()) {
+            if (running.step instanceof MoveReplica move
+                    && regions.get((int) move.regionId()).stores().contains(move.to())) {
+                copied++;
+                continue;
+            }
             total += running.step instanceof TransferLeader ? 0 : 1;
             if (running.step instanceof MoveReplica move) {
                 int count = incoming.merge(move.to(), 1, Integer::sum);
@@ -325,7 +331,10 @@ final class ClusterSimulation {
             }
         }
         check(total <= limits.replicaSteps(), "too many replica steps", total);
-        check(inFlight.size() - total <= limits.transfers(), "too many transfers", inFlight.size());
+        check(
+                inFlight.size() - total - copied <= limits.transfers(),
+                "too many transfers",
+                inFlight.size());
     }
 
     private void check(boolean condition, String violation, Object subject) {

@@ -65,7 +65,7 @@ public final class WriteAdmission {
         }
         int sizeBytes = RaftCommandCodec.sizeOf(command);
         checkDiskSpace(region, command, sizeBytes);
-        // A snapshot waits for transactions to finish while the paused writes fill the budget.
+        // Other requests wait for the locks that a Finish releases.
         boolean isUrgent =
                 command.isRenewal() || command instanceof RaftCommand.Write(Command.Finish _);
         RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, isUrgent);

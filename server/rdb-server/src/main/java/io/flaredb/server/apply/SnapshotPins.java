@@ -1,5 +1,6 @@
 package io.flaredb.server.apply;
 
+import com.google.common.collect.Maps;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.snapshot.Snapshot;
@@ -34,12 +35,23 @@ public final class SnapshotPins {
      * The data at a cut.
      *
      * @param timeMillis the region time of the cut
+     * @param scope the range of the whole snapshot
      */
-    public record Pin(PinnedRange view, long timeMillis) {}
+    public record Pin(PinnedRange view, long timeMillis, KeyRange scope) {
+        /** Returns whether the view has all keys that the snapshot needs from a region. */
+        public boolean serves(KeyRange region) {
+            return overlaps(region) && view.covers(region.intersect(scope));
+        }
+
+        boolean overlaps(KeyRange region) {
+            return !region.intersect(scope).isEmpty();
+        }
+    }
 
     private record Claimed(Pin pin, Map<SnapshotHandle, Long> deadlines) {
         Claimed withView(PinnedRange view) {
-            return new Claimed(new Pin(view, pin.timeMillis()), new HashMap<>(deadlines));
+            return new Claimed(
+                    new Pin(view, pin.timeMillis(), pin.scope()), new HashMap<>(deadlines));
         }
     }
 
@@ -72,16 +84,22 @@ public final class SnapshotPins {
                             cut,
                             new Pin(
                                     new PinnedRange(
-                                            state.bounds().range(),
+                                            state.bounds().range().intersect(cut.range()),
                                             engine.pin(),
                                             state.regionTimeMillis()),
-                                    state.regionTimeMillis()));
+                                    state.regionTimeMillis(),
+                                    cut.range()));
             case RaftCommand.UpdatePin update -> update(update, state.regionTimeMillis());
         }
     }
 
     private synchronized void add(RaftCommand.Cut cut, Pin pin) {
-        if (closed || pins.size() == MAX_PINS || pins.containsKey(cut.timestamp())) {
+        // The coordinators of different ranges count separately, and users must not block a backup.
+        int limit =
+                cut.handles().stream().anyMatch(SnapshotHandle::privileged)
+                        ? MAX_PINS
+                        : MAX_PINS / 2;
+        if (closed || pins.size() >= limit || pins.containsKey(cut.timestamp())) {
             pin.view().close();
             return;
         }
@@ -130,17 +148,44 @@ public final class SnapshotPins {
                     pins.put(timestamp, own.withView(own.pin().view().concat(other.pin().view())));
                 }
             }
+            adoptIfComplete(left, sourceRange);
+            adoptIfComplete(right, range);
             release(left);
             resetFirstTimestamp();
         }
         release(right);
     }
 
+    /** Takes over the snapshots that need no keys from the other region of a merge. */
+    private synchronized void adoptIfComplete(Map<Long, Claimed> slices, KeyRange other) {
+        slices.forEach((timestamp, claimed) -> {
+            if (!claimed.pin().overlaps(other)) {
+                pins.put(timestamp, claimed);
+            }
+        });
+        slices.keySet().removeAll(pins.keySet());
+    }
+
+    /**
+     * Drops the snapshots whose keys a split has taken away, because their release would not reach
+     * this region.
+     */
+    public synchronized void retain(KeyRange range) {
+        Map<Long, Claimed> kept = slice(range);
+        release(pins);
+        pins.putAll(kept);
+    }
+
     private synchronized Map<Long, Claimed> slice(KeyRange range) {
         Map<Long, Claimed> slices = new HashMap<>();
         pins.forEach((timestamp, claimed) -> {
-            if (claimed.pin().view().covers(range)) {
-                slices.put(timestamp, claimed.withView(claimed.pin().view().slice(range)));
+            if (claimed.pin().serves(range)) {
+                slices.put(
+                        timestamp,
+                        claimed.withView(
+                                claimed.pin()
+                                        .view()
+                                        .slice(range.intersect(claimed.pin().scope()))));
             }
         });
         return slices;
@@ -200,6 +245,27 @@ public final class SnapshotPins {
     /** Returns the timestamps of all snapshots. */
     public synchronized List<Long> timestamps() {
         return List.copyOf(pins.keySet());
+    }
+
+    /**
+     * Returns the snapshots that delay the schedulers. That of an ordinary user does so only for
+     * its first hour.
+     */
+    public synchronized List<Long> protectedTimestamps() {
+        return List.copyOf(
+                Maps.filterValues(
+                                pins,
+                                each ->
+                                        clock.nowMillis() - each.pin().timeMillis()
+                                                        < Snapshot.MAX_LIFETIME.toMillis()
+                                                || each.deadlines().keySet().stream()
+                                                        .anyMatch(SnapshotHandle::privileged))
+                        .keySet());
+    }
+
+    /** Returns false if no replica of the region can have a snapshot. */
+    public boolean wasEverCut() {
+        return engine.applyState(region).variables().get(RegionVariable.CUT_TIMESTAMP) != 0;
     }
 
     /** Explains why this replica does not have a snapshot. */

@@ -86,7 +86,9 @@ public final class MembershipVerifier {
                 .handle((_, _) -> {
                     replica.committedVoters()
                             .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
-                    return view.setRegion(replica.descriptor()).build();
+                    return view.setRegion(replica.descriptor())
+                            .addAllReadSnapshots(replica.pins().protectedTimestamps())
+                            .build();
                 });
     }
 

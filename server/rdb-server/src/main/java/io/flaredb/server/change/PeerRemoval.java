@@ -17,6 +17,7 @@ import java.util.stream.Collectors;
 final class PeerRemoval extends ConfChange {
     private enum State {
         CHECKING_QUORUM,
+        CHECKING_SNAPSHOTS,
         TRANSFERRING_LEADERSHIP,
         REMOVING_VOTER,
         UPDATING_DESCRIPTOR,
@@ -34,7 +35,19 @@ final class PeerRemoval extends ConfChange {
 
     @Override
     protected void begin() {
-        enter(State.CHECKING_QUORUM, aliveVoters(), this::remove);
+        enter(State.CHECKING_QUORUM, aliveVoters(), this::checkSnapshots);
+    }
+
+    /** An operator's removal is not postponed. */
+    private void checkSnapshots(List<Peer> alive) {
+        if (minAlive == 0 || !alive.contains(peer) || !region.pins().wasEverCut()) {
+            remove(alive);
+            return;
+        }
+        enter(
+                State.CHECKING_SNAPSHOTS,
+                new ReadSnapshotGuard(context.otherStores).checkRemoval(before, alive, peer),
+                _ -> enter(State.CHECKING_QUORUM, aliveVoters(), this::remove));
     }
 
     private void remove(List<Peer> alive) {

@@ -80,6 +80,16 @@ public final class RangeChangeCoordinator {
                 () -> new RegionSplit(context, flusher, allocator, parent, key, autoMerge).start());
     }
 
+    /** Like {@link #merge}, but rejects a merge that would endanger a read snapshot. */
+    public CompletableFuture<Region> mergeForScheduler(RegionPeer target, long sourceRegionId) {
+        return !target.pins().wasEverCut()
+                ? merge(target, sourceRegionId)
+                : context.loop.submit(() ->
+                        new ReadSnapshotGuard(context.otherStores)
+                                .checkMerge(target.descriptor(), sourceRegionId)
+                                .thenCompose(_ -> merge(target, sourceRegionId)));
+    }
+
     /**
      * Merges a region's right neighbor into it.
      *

@@ -111,7 +111,7 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
         long version = descriptor.getEpoch().getVersion();
         enter(
                 state,
-                inRaft(region.proposer().proposeRangeChange(leadership, version, change)),
+                inRaft(region.proposer().proposeInState(leadership, version, change)),
                 result -> {
                     region.proposer().announceCommit();
                     onResult.accept(result instanceof ApplyResult.Done);

@@ -73,7 +73,7 @@ final class StepRunner {
             return confChanges.replace(region, response.getReplace());
         }
         return response.getMergeRegionId() != 0
-                ? rangeChanges.merge(region, response.getMergeRegionId())
+                ? rangeChanges.mergeForScheduler(region, response.getMergeRegionId())
                 : confChanges.transferLeader(region, response.getTransferLeaderTo().getStoreId());
     }
 

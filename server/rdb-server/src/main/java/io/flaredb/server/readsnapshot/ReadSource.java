@@ -57,14 +57,14 @@ public record ReadSource(StorageEngine engine) {
     private static <R> R readPin(RegionPeer region, long timestamp, Query<R> query) {
         KeyRange range = region.range();
         SnapshotPins.Pin pin = region.pins().find(timestamp);
-        if (pin == null || !pin.view().covers(range)) {
+        if (pin == null || !pin.serves(range)) {
             throw RegionErrors.snapshotNotFound(region, timestamp);
         }
         try {
             return query.run(pin.view(), range, () -> 0);
         } catch (PinnedView.ReleasedException _) {
             if (!pin.equals(region.pins().find(timestamp))) {
-                return readPin(region, timestamp, query); // a merge may have replaced it
+                return readPin(region, timestamp, query); // a split or merge may have replaced it
             }
             throw RegionErrors.snapshotNotFound(region, timestamp);
         }

@@ -1,13 +1,12 @@
 package io.flaredb.server.readsnapshot;
 
-import com.google.common.base.Stopwatch;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.bytes.Bytes;
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.kv.command.SnapshotHandle;
-import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.SnapshotOpenRequest;
@@ -16,9 +15,12 @@ import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import io.flaredb.proto.kv.SnapshotUpdateResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -26,16 +28,16 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Opens, renews and releases snapshots while this store leads the first region. It makes one cut at
- * a time, and all requests that arrive before a cut starts share it.
+ * Opens, renews and releases the snapshots whose first region this store leads. It makes one cut of
+ * a range at a time, and all requests that arrive before a cut starts share it.
  *
  * <p>A slow request gets ServerIsBusy and its retry joins it, so that the client does not take the
  * store for unresponsive. Thread-safe.
@@ -48,46 +50,47 @@ public final class SnapshotCoordinator implements AutoCloseable {
      */
     private static final int MAX_FOR_USERS = SnapshotHandle.MAX_OPEN / 2;
 
-    private static final long RESPONSE_MILLIS = 400;
+    private static final Duration RESPONSE_TIME = Duration.ofMillis(400);
     private static final Duration ABANDONED_AFTER = Duration.ofSeconds(3);
 
-    /** Limits the pauses to a tenth of the time, within the following bounds. */
-    private static final int INTERVAL_PER_PAUSE = 9;
-
     private static final Duration MIN_INTERVAL = Duration.ofMillis(50);
-    private static final Duration MAX_INTERVAL = Duration.ofSeconds(2);
 
     /** Work that outlives a request, so that a retry can collect its result. */
-    private record Pending<T>(CompletableFuture<T> result, Deadline abandoned) {
-        Pending(CompletableFuture<T> result) {
-            this(result, Deadline.after(ABANDONED_AFTER));
-        }
-    }
+    private record Pending<T>(CompletableFuture<T> result, long lastRequestNanos) {}
 
-    private record Update(long timestamp, SnapshotHandle handle, boolean release) {}
+    private record Opening(KeyRange range, SnapshotHandle handle) {}
+
+    private record Update(KeyRange range, long timestamp, SnapshotHandle handle, boolean release) {}
 
     private final RegionRouter router;
-    private final SnapshotProtocol protocol;
+    private final ControlLoop loop;
+    private final Supplier<ClusterClient> cluster;
     private final MetricGroup metrics;
     private final Counter succeeded;
     private final Counter failed;
 
     @GuardedBy("this")
-    private final Map<SnapshotHandle, Pending<Long>> openings = new HashMap<>();
+    private final Map<Opening, Pending<Long>> openings = new HashMap<>();
 
     @GuardedBy("this")
     private final Map<Update, Pending<Boolean>> updates = new HashMap<>();
 
+    /**
+     * The ranges that are being cut, each with the failure of its last attempt or an empty string.
+     */
     @GuardedBy("this")
-    private boolean cutting;
+    private final Map<KeyRange, String> cutting = new HashMap<>();
 
-    private volatile @Nullable String lastFailure;
     private volatile boolean closed;
 
     public SnapshotCoordinator(
-            RegionRouter router, Supplier<ClusterClient> cluster, MetricGroup metrics) {
+            ControlLoop loop,
+            RegionRouter router,
+            Supplier<ClusterClient> cluster,
+            MetricGroup metrics) {
         this.router = router;
-        this.protocol = new SnapshotProtocol(cluster);
+        this.loop = loop;
+        this.cluster = cluster;
         this.metrics = metrics;
         String name = "flaredb.read.snapshot.attempts";
         String description = "The attempts of this store to cut a read snapshot";
@@ -108,10 +111,12 @@ public final class SnapshotCoordinator implements AutoCloseable {
         }
         var handle =
                 new SnapshotHandle(owner, checkId(request.getHandleId()), lifetime, privileged);
-        RegionPeer first = firstRegion(request.getContext());
+        KeyRange range = rangeOf(request.getStartKey(), request.getEndKey());
+        RegionPeer first = firstRegion(request.getContext(), range);
         first.checkNotRestoring();
-        Set<SnapshotHandle> waiting = waitingResults().keySet();
-        Pending<Long> earlier = openings.get(handle);
+        List<SnapshotHandle> waiting = waiting().map(Opening::handle).toList();
+        Opening opening = new Opening(range, handle);
+        Pending<Long> earlier = openings.get(opening);
         if (earlier == null) {
             List<SnapshotHandle> open = new ArrayList<>(first.pins().handles());
             waiting.forEach(open::remove); // a cut in progress has already pinned them
@@ -125,12 +130,11 @@ public final class SnapshotCoordinator implements AutoCloseable {
         }
         CompletableFuture<Long> timestamp =
                 earlier == null ? new CompletableFuture<>() : earlier.result();
-        openings.put(handle, new Pending<>(timestamp));
-        if (!cutting) {
-            Thread.startVirtualThread(() -> cutWhileRequested(first));
-            cutting = true;
+        openings.put(opening, pending(timestamp));
+        if (cutting.putIfAbsent(range, "") == null) {
+            loop.execute(() -> cutWhileRequested(range));
         }
-        return orBusy(timestamp)
+        return orBusy(timestamp, range)
                 .thenApply(value -> SnapshotOpenResponse.newBuilder().setTimestamp(value).build());
     }
 
@@ -138,24 +142,25 @@ public final class SnapshotCoordinator implements AutoCloseable {
     public synchronized CompletableFuture<SnapshotUpdateResponse> update(
             SnapshotUpdateRequest request, String owner, boolean privileged, boolean release) {
         var handle = new SnapshotHandle(owner, checkId(request.getHandleId()), 0, privileged);
-        firstRegion(request.getContext());
+        KeyRange range = rangeOf(request.getStartKey(), request.getEndKey());
+        firstRegion(request.getContext(), range);
         if (release) {
-            openings.keySet().removeIf(each -> each.matches(owner, handle.id()));
+            openings.entrySet()
+                    .removeIf(each ->
+                            each.getKey().handle().matches(owner, handle.id())
+                                    && each.getValue().result().isDone());
         }
-        Update update = new Update(request.getTimestamp(), handle, release);
-        updates.values().removeIf(each -> each.result().isDone() && each.abandoned().isExpired());
+        Update update = new Update(range, request.getTimestamp(), handle, release);
+        updates.values().removeIf(each -> each.result().isDone() && isAbandoned(each));
         Pending<Boolean> earlier = updates.get(update);
         if (earlier == null
                 && exceedsLimit(handle, updates.keySet().stream().map(Update::handle).toList())) {
             throw RegionErrors.serverIsBusy();
         }
         CompletableFuture<Boolean> lost =
-                earlier == null
-                        ? CompletableFuture.supplyAsync(
-                                () -> execute(update), Thread::startVirtualThread)
-                        : earlier.result();
-        updates.put(update, new Pending<>(lost));
-        return orBusy(lost)
+                earlier == null ? loop.submit(() -> execute(update)) : earlier.result();
+        updates.put(update, pending(lost));
+        return orBusy(lost, range)
                 .whenComplete((_, _) -> removeIfDone(update))
                 .thenApply(value -> SnapshotUpdateResponse.newBuilder().setLost(value).build());
     }
@@ -166,77 +171,79 @@ public final class SnapshotCoordinator implements AutoCloseable {
     }
 
     /** Returns whether a renewal found the snapshot lost. */
-    private boolean execute(Update update) {
-        if (update.release()) {
-            protocol.release(update.timestamp(), update.handle());
-            return false;
-        }
-        return !protocol.renew(update.timestamp(), update.handle());
+    private CompletableFuture<Boolean> execute(Update update) {
+        var protocol = new SnapshotProtocol(cluster.get(), update.range());
+        return update.release()
+                ? protocol.release(update.timestamp(), update.handle()).thenApply(_ -> false)
+                : protocol.renew(update.timestamp(), update.handle())
+                        .thenApply(renewed -> !renewed);
     }
 
-    private void cutWhileRequested(RegionPeer first) {
-        if (!continueCutting(first)) {
-            return;
-        }
-        Stopwatch pause = Stopwatch.createUnstarted();
-        try {
-            SnapshotProtocol.PreparedCut cut = protocol.prepare();
-            Map<SnapshotHandle, CompletableFuture<Long>> sharing = waitingResults();
-            if (!sharing.isEmpty()) {
-                pause.start();
-                long timestamp = cut.execute(List.copyOf(sharing.keySet()));
-                pause.stop();
-                succeeded.increment();
-                sharing.values().forEach(each -> each.complete(timestamp));
+    private void cutWhileRequested(KeyRange range) {
+        RegionPeer first = router.findLed(range.startInclusive());
+        synchronized (this) {
+            if (waitingResults(range).isEmpty() || first == null || closed) {
+                cutting.remove(range);
+                return;
             }
-            lastFailure = null;
-        } catch (RuntimeException | OutOfMemoryError e) {
-            failed.increment();
-            lastFailure = Futures.unwrap(e).getMessage();
         }
-        CompletableFuture.delayedExecutor(
-                        intervalNanos(pause.elapsed()),
-                        TimeUnit.NANOSECONDS,
-                        Thread::startVirtualThread)
-                .execute(() -> cutWhileRequested(first));
+        new SnapshotCut(
+                        loop,
+                        first.id(),
+                        new SnapshotProtocol(cluster.get(), range),
+                        () -> waitingResults(range))
+                .start()
+                .whenComplete((_, failure) -> onAttemptEnded(range, failure));
     }
 
-    private static long intervalNanos(Duration pause) {
-        return Math.clamp(
-                pause.toNanos() * INTERVAL_PER_PAUSE,
-                MIN_INTERVAL.toNanos(),
-                MAX_INTERVAL.toNanos());
+    private synchronized void onAttemptEnded(KeyRange range, @Nullable Throwable failure) {
+        (failure == null ? succeeded : failed).increment();
+        cutting.put(range, failure == null ? "" : String.valueOf(failure.getMessage()));
+        var _ = loop.schedule(MIN_INTERVAL, () -> cutWhileRequested(range));
     }
 
-    private synchronized boolean continueCutting(RegionPeer first) {
-        cutting = !waitingResults().isEmpty() && first.isLeader() && !closed;
-        return cutting;
+    private synchronized String lastFailure(KeyRange range) {
+        return cutting.getOrDefault(range, "");
+    }
+
+    private <T> Pending<T> pending(CompletableFuture<T> result) {
+        return new Pending<>(result, loop.scheduler().nanoTime());
+    }
+
+    private boolean isAbandoned(Pending<?> pending) {
+        return loop.scheduler().nanoTime() - pending.lastRequestNanos() > ABANDONED_AFTER.toNanos();
     }
 
     /** Drops the abandoned requests, and returns those that need a cut. */
-    private synchronized Map<SnapshotHandle, CompletableFuture<Long>> waitingResults() {
-        openings.values().removeIf(each -> each.abandoned().isExpired());
-        Map<SnapshotHandle, CompletableFuture<Long>> waiting = new HashMap<>();
-        openings.forEach((handle, opening) -> {
-            if (!opening.result().isDone()) {
-                waiting.put(handle, opening.result());
-            }
-        });
-        return waiting;
+    private synchronized Stream<Opening> waiting() {
+        openings.values().removeIf(this::isAbandoned);
+        return openings.entrySet().stream()
+                .filter(each -> !each.getValue().result().isDone())
+                .map(Map.Entry::getKey);
     }
 
-    private <T> CompletableFuture<T> orBusy(CompletableFuture<T> result) {
-        return result.copy()
-                .orTimeout(RESPONSE_MILLIS, TimeUnit.MILLISECONDS)
+    private synchronized Map<SnapshotHandle, CompletableFuture<Long>> waitingResults(
+            KeyRange range) {
+        Map<SnapshotHandle, CompletableFuture<Long>> results = new HashMap<>();
+        for (Opening each : waiting().filter(opening -> opening.range().equals(range)).toList()) {
+            results.put(each.handle(), Objects.requireNonNull(openings.get(each)).result());
+        }
+        return results;
+    }
+
+    private <T> CompletableFuture<T> orBusy(CompletableFuture<T> result, KeyRange range) {
+        return loop.submit(() -> loop.within(RESPONSE_TIME, result))
                 .exceptionally(failure -> {
                     String cause =
                             failure instanceof TimeoutException
-                                    ? lastFailure
+                                    ? lastFailure(range)
                                     : Futures.unwrap(failure).getMessage();
                     throw RegionErrors.serverIsBusy(
                             Duration.ZERO,
                             "the snapshot is waiting for all regions and the placement driver"
-                                    + (cause == null ? "" : "; the last attempt failed: " + cause));
+                                    + (cause == null || cause.isEmpty()
+                                            ? ""
+                                            : "; the last attempt failed: " + cause));
                 });
     }
 
@@ -253,10 +260,20 @@ public final class SnapshotCoordinator implements AutoCloseable {
     }
 
     @CanIgnoreReturnValue
-    private RegionPeer firstRegion(RegionContext target) {
+    private RegionPeer firstRegion(RegionContext target, KeyRange range) {
         RegionPeer region = router.leader(target);
-        region.view().checkContains(Bytes.EMPTY);
+        region.view().checkContains(range.startInclusive());
         return region;
+    }
+
+    private static KeyRange rangeOf(ByteString start, ByteString end) {
+        KeyRange range = KvRequestValidator.range(start, end);
+        if (range.isEmpty() || range.startInclusive().compareTo(KeyRangeSet.endOf(range)) >= 0) {
+            throw new IllegalArgumentException(
+                    "the snapshot's range from %s to %s is empty; its start must be below its end"
+                            .formatted(range.startInclusive(), range.endExclusive()));
+        }
+        return range;
     }
 
     private static long checkId(long handleId) {

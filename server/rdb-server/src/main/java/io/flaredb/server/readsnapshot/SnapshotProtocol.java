@@ -1,203 +1,163 @@
 package io.flaredb.server.readsnapshot;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.kv.command.SnapshotHandle;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.proto.kv.SnapshotStepRequest;
 import io.flaredb.proto.kv.SnapshotStepRequest.Step;
 import io.flaredb.proto.kv.SnapshotStepResponse;
+import io.flaredb.rpc.ByteStrings;
+import io.flaredb.server.control.ChangeRejectedException;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
-import java.util.HashMap;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
-import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Function;
-import java.util.function.Supplier;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.BiConsumer;
 
 /**
- * Sends the steps of the snapshot protocol to all regions. The methods block, and throw a {@link
- * CompletionException} if a region or the PD fails. Thread-safe.
+ * Sends the steps of the snapshot protocol to the stores that lead the regions of a range. A store
+ * is addressed by a key of one of those regions. Never blocks. Thread-safe.
  */
-final class SnapshotProtocol {
+record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
+    /** For the steps that log an entry in every region. */
+    static final Duration LOG_TIMEOUT = Duration.ofSeconds(10);
+
     private static final Duration STEP_TIMEOUT = Duration.ofSeconds(3);
+    private static final int MAX_UPDATE_ROUNDS = 4;
 
     /**
-     * Reached only if all leaders respond, but a region cannot commit or the PD has just failed.
+     * Finds the stores one after another.
+     *
+     * @param onStore receives a key that selects the store, and the store's response
      */
-    private static final Duration MAX_PAUSE = Duration.ofSeconds(2);
-
-    private static final Duration EXTEND_INTERVAL = WriteHold.TIMEOUT.dividedBy(5);
-
-    private final Supplier<ClusterClient> cluster;
-
-    /**
-     * The start keys that earlier steps have found. They only allow requests to run in parallel.
-     */
-    private final Set<ByteString> knownStarts = ConcurrentHashMap.newKeySet();
-
-    private final AtomicInteger failedCuts = new AtomicInteger();
-
-    SnapshotProtocol(Supplier<ClusterClient> cluster) {
-        this.cluster = cluster;
+    CompletableFuture<?> locate(BiConsumer<Bytes, SnapshotStepResponse> onStore) {
+        return locate(new KeyRangeSet(), onStore);
     }
 
-    /** Checks that the PD and all regions are available, without pausing writes. */
-    PreparedCut prepare() {
-        long attempt = timestamp(Deadline.after(STEP_TIMEOUT)).join();
-        var request = request(Step.STEP_PREPARE, attempt, List.of()).toBuilder();
-        return new PreparedCut(sendToAllRegions(request.setFailedCuts(failedCuts.get()).build()));
+    private CompletableFuture<?> locate(
+            KeyRangeSet found, BiConsumer<Bytes, SnapshotStepResponse> onStore) {
+        List<KeyRange> gaps = found.gapsIn(range);
+        if (gaps.isEmpty()) {
+            return CompletableFuture.completedFuture(true);
+        }
+        Bytes key = gaps.getFirst().startInclusive();
+        return send(key, request(Step.STEP_LOCATE))
+                .thenCompose(response -> {
+                    response.getRangesList().forEach(each -> found.add(rangeOf(each)));
+                    if (!found.contains(key)) {
+                        throw regionsChanged();
+                    }
+                    onStore.accept(key, response);
+                    return locate(found, onStore);
+                });
     }
 
-    /** Renews a handle. Returns false if some region no longer has it. */
-    boolean renew(long timestamp, SnapshotHandle handle) {
-        sendToAllRegions(request(Step.STEP_RENEW, timestamp, List.of(handle)));
-        try {
-            // A leader that has restarted cannot know whether its followers have the handle.
-            sendToAllRegions(request(Step.STEP_PROBE, timestamp, List.of(handle)));
-            return true;
-        } catch (CompletionException e) {
-            if (e.getCause() instanceof SnapshotLostException) {
-                return false;
+    /** Throws unless the responses cover each key of the range exactly once. */
+    void checkCoverage(List<SnapshotStepResponse> responses) {
+        List<KeyRange> parts =
+                responses.stream()
+                        .flatMap(each -> each.getRangesList().stream())
+                        .map(SnapshotProtocol::rangeOf)
+                        .sorted(Comparator.comparing(KeyRange::startInclusive))
+                        .toList();
+        Bytes next = range.startInclusive();
+        for (KeyRange part : parts) {
+            if (!part.startInclusive().equals(next)) {
+                throw regionsChanged();
             }
-            throw e;
+            next = KeyRangeSet.endOf(part);
+        }
+        if (!next.equals(KeyRangeSet.endOf(range))) {
+            throw regionsChanged();
         }
     }
 
-    void release(long timestamp, SnapshotHandle handle) {
-        sendToAllRegions(request(Step.STEP_RELEASE, timestamp, List.of(handle)));
+    /** Renews a handle. The result is false if some region no longer has it. */
+    CompletableFuture<Boolean> renew(long timestamp, SnapshotHandle handle) {
+        List<SnapshotStepResponse> responses = new CopyOnWriteArrayList<>();
+        return update(
+                        request(Step.STEP_RENEW, timestamp, List.of(handle)),
+                        responses,
+                        MAX_UPDATE_ROUNDS)
+                .thenCompose(
+                        _ -> probe(responses, request(Step.STEP_PROBE, timestamp, List.of(handle))))
+                .exceptionallyCompose(failure ->
+                        Futures.unwrap(failure) instanceof SnapshotLostException
+                                ? CompletableFuture.completedFuture(false)
+                                : CompletableFuture.failedFuture(failure));
     }
 
-    /** One attempt to cut regions that cover the key space. */
-    final class PreparedCut {
-        private final Map<ByteString, Long> holdIds;
-
-        private PreparedCut(Map<ByteString, Long> holdIds) {
-            this.holdIds = holdIds;
-        }
-
-        /** Pauses writes, pins all regions, resumes writes and returns the snapshot's timestamp. */
-        long execute(List<SnapshotHandle> handles) {
-            Deadline deadline = Deadline.after(MAX_PAUSE);
-            AtomicBoolean resuming = new AtomicBoolean();
-            keepExtending(resuming, deadline);
-            long timestamp = 0;
-            try {
-                broadcast(request(Step.STEP_HOLD), deadline).join();
-                timestamp = timestamp(deadline).join();
-                broadcast(request(Step.STEP_CUT, timestamp, handles), deadline).join();
-                resuming.set(true);
-                broadcast(request(Step.STEP_RESUME), deadline.renewed()).join();
-                failedCuts.set(0);
-                return timestamp;
-            } catch (RuntimeException e) {
-                resuming.set(true);
-                failedCuts.incrementAndGet();
-                abort(timestamp);
-                throw e;
+    /** A leader that has restarted cannot know whether its followers have the handle. */
+    private CompletableFuture<Boolean> probe(
+            List<SnapshotStepResponse> responses, SnapshotStepRequest.Builder probe) {
+        CompletableFuture<?> done = CompletableFuture.completedFuture(true);
+        for (SnapshotStepResponse response : responses) {
+            for (ScannedRange part : response.getUnpinnedList()) {
+                done = done.thenCompose(_ -> send(rangeOf(part).startInclusive(), probe));
             }
         }
+        return done.thenApply(_ -> true);
+    }
 
-        /**
-         * Waits for all leaders in each round, so that every hold times out if one leader fails.
-         */
-        private void keepExtending(AtomicBoolean resuming, Deadline deadline) {
-            CompletableFuture.delayedExecutor(
-                            EXTEND_INTERVAL.toNanos(),
-                            TimeUnit.NANOSECONDS,
-                            Thread::startVirtualThread)
-                    .execute(() -> {
-                        if (!resuming.get() && !deadline.isExpired()) {
-                            var _ =
-                                    broadcast(request(Step.STEP_EXTEND), deadline)
-                                            .thenRun(() -> keepExtending(resuming, deadline));
-                        }
-                    });
+    CompletableFuture<?> release(long timestamp, SnapshotHandle handle) {
+        return update(
+                request(Step.STEP_RELEASE, timestamp, List.of(handle)),
+                new CopyOnWriteArrayList<>(),
+                MAX_UPDATE_ROUNDS);
+    }
+
+    /** Repeats an update for the regions that changed while it ran. */
+    private CompletableFuture<?> update(
+            SnapshotStepRequest.Builder step, List<SnapshotStepResponse> responses, int rounds) {
+        KeyRangeSet updated = new KeyRangeSet();
+        responses.forEach(
+                response -> response.getRangesList().forEach(each -> updated.add(rangeOf(each))));
+        if (updated.gapsIn(range).isEmpty()) {
+            return CompletableFuture.completedFuture(true);
         }
-
-        /** Does not wait, because holds and pins also end by themselves. */
-        private void abort(long timestamp) {
-            Deadline deadline = Deadline.after(STEP_TIMEOUT);
-            var _ = broadcast(request(Step.STEP_RESUME), deadline);
-            if (timestamp != 0) {
-                var everyHandle = new SnapshotHandle("", 0, 0, false);
-                var _ =
-                        broadcast(
-                                request(Step.STEP_RELEASE, timestamp, List.of(everyHandle)),
-                                deadline);
-            }
+        if (rounds == 0) {
+            throw regionsChanged();
         }
-
-        private CompletableFuture<Void> broadcast(SnapshotStepRequest request, Deadline deadline) {
-            return CompletableFuture.allOf(
-                    holdIds.entrySet().stream()
-                            .map(hold ->
-                                    send(
-                                            request.toBuilder().setHoldId(hold.getValue()).build(),
-                                            hold.getKey(),
-                                            deadline))
-                            .toArray(CompletableFuture<?>[]::new));
-        }
+        List<CompletableFuture<?>> sent = new ArrayList<>();
+        return locate(updated, (key, _) -> sent.add(send(key, step).thenAccept(responses::add)))
+                .thenCompose(
+                        _ -> CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new)))
+                .thenCompose(_ -> update(step, responses, rounds - 1));
     }
 
-    /** Follows the regions' end keys through the key space. Returns the hold IDs by start key. */
-    @CanIgnoreReturnValue
-    private Map<ByteString, Long> sendToAllRegions(SnapshotStepRequest request) {
-        Function<ByteString, CompletableFuture<SnapshotStepResponse>> sender =
-                key -> send(request, key, Deadline.after(STEP_TIMEOUT));
-        Map<ByteString, CompletableFuture<SnapshotStepResponse>> sent = new HashMap<>();
-        knownStarts.forEach(key -> sent.put(key, sender.apply(key)));
-        Map<ByteString, Long> holdIds = new HashMap<>();
-        ByteString start = ByteString.EMPTY;
-        do {
-            knownStarts.add(start);
-            SnapshotStepResponse response = sent.computeIfAbsent(start, sender).join();
-            holdIds.put(start, response.getHoldId());
-            start = nextStart(start, response.getEndKey());
-        } while (!start.isEmpty());
-        knownStarts.retainAll(holdIds.keySet());
-        return holdIds;
+    CompletableFuture<SnapshotStepResponse> send(Bytes key, SnapshotStepRequest.Builder request) {
+        Duration timeout =
+                switch (request.getStep()) {
+                    case STEP_CUT, STEP_RENEW, STEP_RELEASE -> LOG_TIMEOUT;
+                    default -> STEP_TIMEOUT;
+                };
+        return cluster.sendByKey(
+                KvMethod.SNAPSHOT_STEP,
+                request.setKey(ByteStrings.toProto(key)).setRange(toProto(range)).build(),
+                Deadline.after(timeout));
     }
 
-    /** Responses are cached, so an end key that does not advance would be followed forever. */
-    private static ByteString nextStart(ByteString start, ByteString end) {
-        if (!end.isEmpty()
-                && ByteString.unsignedLexicographicalComparator().compare(end, start) <= 0) {
-            // Names no key, because the message reaches users who may not read it.
-            throw new CompletionException(
-                    new IllegalStateException(
-                            "a region reported an end key that is not after the requested key"));
-        }
-        return end;
+    CompletableFuture<Long> timestamp() {
+        return cluster.timestamps(1, Deadline.after(STEP_TIMEOUT)).thenApply(TimestampRange::first);
     }
 
-    private CompletableFuture<SnapshotStepResponse> send(
-            SnapshotStepRequest request, ByteString key, Deadline deadline) {
-        return cluster.get()
-                .sendByKey(
-                        KvMethod.SNAPSHOT_STEP, request.toBuilder().setKey(key).build(), deadline);
-    }
-
-    private CompletableFuture<Long> timestamp(Deadline deadline) {
-        return cluster.get().timestamps(1, deadline).thenApply(TimestampRange::first);
-    }
-
-    private static SnapshotStepRequest request(Step step) {
+    static SnapshotStepRequest.Builder request(Step step) {
         return request(step, 0, List.of());
     }
 
-    private static SnapshotStepRequest request(
-            Step step, long timestamp, List<SnapshotHandle> handles) {
+    static SnapshotStepRequest.Builder request(
+            Step step, long timestamp, Collection<SnapshotHandle> handles) {
         var request = SnapshotStepRequest.newBuilder().setStep(step).setTimestamp(timestamp);
         for (SnapshotHandle each : handles) {
             request.addHandlesBuilder()
@@ -206,6 +166,25 @@ final class SnapshotProtocol {
                     .setLifetimeMs(each.lifetimeMillis())
                     .setPrivileged(each.privileged());
         }
-        return request.build();
+        return request;
+    }
+
+    static KeyRange rangeOf(ScannedRange range) {
+        return new KeyRange(
+                Bytes.wrap(range.getStartKey().toByteArray()),
+                Bytes.wrap(range.getEndKey().toByteArray()));
+    }
+
+    static ScannedRange toProto(KeyRange range) {
+        return ScannedRange.newBuilder()
+                .setStartKey(ByteStrings.toProto(range.startInclusive()))
+                .setEndKey(ByteStrings.toProto(range.endExclusive()))
+                .build();
+    }
+
+    /** Names no key, because the message reaches users who may not read it. */
+    private static RuntimeException regionsChanged() {
+        return new ChangeRejectedException(
+                "a region is changing its leader or its range, or cannot log", null);
     }
 }

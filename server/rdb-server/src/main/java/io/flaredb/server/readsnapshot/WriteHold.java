@@ -1,150 +1,245 @@
 package io.flaredb.server.readsnapshot;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
-import io.micrometer.core.instrument.Timer;
+import io.flaredb.server.region.WriteBarrier;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
- * One pause of a region's writes. It starts at most once, and ends when the coordinator resumes the
- * writes or stops extending it. Thread-safe.
+ * One attempt to cut the regions that this store leads. Its steps are idempotent, and it ends by
+ * itself if the coordinator fails. Confined to the participant's thread.
  */
 final class WriteHold {
-    static final Duration TIMEOUT = Duration.ofMillis(250);
-
-    private static final int MAX_DOUBLINGS = 2;
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(1);
 
     private enum State {
         PREPARED,
+        DRAINING,
         HOLDING,
-        RESUMED,
-        INTERRUPTED
+        CUT,
+        ABORTED
     }
 
-    private final long id = ThreadLocalRandom.current().nextLong();
-    private final long attempt;
-    private final long timeoutNanos;
-    private final LeaderTenure tenure;
-    private final ScheduledExecutorService scheduler;
-    private final Timer pauses;
-    private final CompletableFuture<Void> drained = new CompletableFuture<>();
+    /** The longest time in each state. */
+    private static final Duration PREPARED_TIMEOUT = Duration.ofSeconds(4);
 
-    @GuardedBy("this")
+    private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration HOLD_TIMEOUT = Duration.ofSeconds(1);
+
+    /** Receives the durations for which a hold has stopped transactions and other writes. */
+    interface PauseListener {
+        void onResumed(long transactionNanos, long writeNanos);
+    }
+
+    private record HeldRegion(
+            LeaderTenure tenure, WriteBarrier.Hold hold, CompletableFuture<Boolean> due) {}
+
+    private final KeyRange range;
+    private final ScheduledExecutorService thread;
+    private final LongSupplier nanoClock;
+    private final PauseListener listener;
+    private final List<HeldRegion> regions = new ArrayList<>();
     private State state = State.PREPARED;
-
-    @GuardedBy("this")
-    private long startNanos;
-
-    @GuardedBy("this")
-    private long extendedNanos;
+    private long drainStartNanos;
+    private long stateStartNanos;
+    private CompletableFuture<?> lastStep = CompletableFuture.completedFuture(true);
 
     WriteHold(
-            long attempt,
-            Duration timeout,
-            LeaderTenure tenure,
-            ScheduledExecutorService scheduler,
-            Timer pauses) {
-        this.attempt = attempt;
-        this.timeoutNanos = timeout.toNanos();
-        this.tenure = tenure;
-        this.scheduler = scheduler;
-        this.pauses = pauses;
+            KeyRange range,
+            ScheduledExecutorService thread,
+            LongSupplier nanoClock,
+            PauseListener listener) {
+        this.range = range;
+        this.thread = thread;
+        this.nanoClock = nanoClock;
+        this.listener = listener;
     }
 
     /**
-     * Returns the timeout of a hold. It grows after failures, so that an overloaded cluster can
-     * still be backed up.
+     * Waits for the current intents, so that a stuck transaction fails the attempt before it delays
+     * others.
      */
-    static Duration timeoutAfter(int failedCuts) {
-        return TIMEOUT.multipliedBy(1L << Math.clamp(failedCuts, 0, MAX_DOUBLINGS));
+    CompletableFuture<?> prepare(List<LeaderTenure> led) {
+        enter(State.PREPARED, PREPARED_TIMEOUT);
+        Set<UUID> earlier = led.stream().flatMap(this::writers).collect(Collectors.toSet());
+        return untilAll(led, tenure -> writers(tenure).noneMatch(earlier::contains));
     }
 
-    long id() {
-        return id;
+    private Stream<UUID> writers(LeaderTenure tenure) {
+        return tenure.peer().stateMachine().transactions().parts().stream()
+                .filter(part -> part.footprint().writtenKeys().stream().anyMatch(range::contains))
+                .map(part -> part.command().id());
     }
 
-    long attempt() {
-        return attempt;
-    }
-
-    LeaderTenure tenure() {
-        return tenure;
-    }
-
-    /** Starts or extends the hold. The future completes when the earlier writes have finished. */
-    synchronized CompletableFuture<Void> hold() {
-        extendedNanos = System.nanoTime();
+    /** Returns the regions once they have no intents. */
+    CompletableFuture<List<LeaderTenure>> drain(List<LeaderTenure> led) {
         if (state == State.PREPARED) {
-            scheduleTimeout(timeoutNanos);
-            state = State.HOLDING;
-            startNanos = extendedNanos;
-            var _ =
-                    tenure.peer()
-                            .proposer()
-                            .barrier()
-                            .close()
-                            .thenRun(() -> drained.complete(null));
+            enter(State.DRAINING, DRAIN_TIMEOUT);
+            drainStartNanos = stateStartNanos;
+            led.forEach(tenure ->
+                    regions.add(
+                            new HeldRegion(
+                                    tenure,
+                                    tenure.peer().proposer().barrier().newHold(),
+                                    new CompletableFuture<>())));
+            lastStep =
+                    untilAll(
+                            led,
+                            tenure ->
+                                    !tenure.peer().proposer().barrier().hasPreparesInFlight()
+                                            && writers(tenure).findAny().isEmpty());
         }
-        check(State.HOLDING);
-        return drained;
+        require(State.DRAINING);
+        return lastStep.thenApply(_ -> regions.stream().map(HeldRegion::tenure).toList());
     }
 
-    private void scheduleTimeout(long nanos) {
-        var _ = scheduler.schedule(this::onTimeout, nanos, TimeUnit.NANOSECONDS);
+    void hold() {
+        if (state == State.DRAINING && Futures.hasSucceeded(lastStep)) {
+            enter(State.HOLDING, HOLD_TIMEOUT);
+            regions.forEach(each -> each.hold().pauseWrites());
+        }
+        require(State.HOLDING);
     }
 
-    private synchronized void onTimeout() {
-        long remainingNanos = extendedNanos + timeoutNanos - System.nanoTime();
-        if (state == State.HOLDING && remainingNanos > 0) {
-            scheduleTimeout(remainingNanos);
+    /**
+     * Resumes the writes. Idle regions log their cuts gradually, so that they do not delay the busy
+     * ones.
+     */
+    CompletableFuture<?> cut(RaftCommand.Cut cut) {
+        if (state == State.HOLDING) {
+            end(State.CUT);
+            List<Supplier<CompletableFuture<?>>> cuts = new ArrayList<>();
+            for (HeldRegion each : regions) {
+                CompletableFuture<?> pinned = each.due().thenCompose(_ -> log(each.tenure(), cut));
+                each.hold().resumeAfter(() -> each.due().complete(true));
+                cuts.add(() -> {
+                    each.hold().end();
+                    return pinned;
+                });
+            }
+            lastStep = SnapshotParticipant.inBatches(cuts, thread).whenComplete((_, _) -> abort());
+        }
+        require(State.CUT);
+        return lastStep;
+    }
+
+    private static CompletableFuture<Void> log(LeaderTenure tenure, RaftCommand.Cut cut) {
+        RegionPeer region = tenure.peer();
+        tenure.checkIsCurrent();
+        SnapshotParticipant.checkSpace(region, cut);
+        return tenure.proposeCut(cut)
+                .thenRun(() -> {
+                    region.checkNotRestoring();
+                    if (region.pins().find(cut.timestamp()) == null) {
+                        throw new ChangeRejectedException(
+                                "region " + region.id() + " has too many open snapshots", null);
+                    }
+                });
+    }
+
+    /** Resumes the writes, and drops the cuts that have not been proposed. */
+    void abort() {
+        if (state != State.CUT && state != State.ABORTED) {
+            end(State.ABORTED);
+        }
+        for (HeldRegion each : regions) {
+            if (!each.due().isDone()) {
+                each.due().completeExceptionally(timedOut());
+            }
+            each.hold().end();
+        }
+    }
+
+    /** Returns whether no retry of a step can arrive any longer. */
+    boolean isObsolete() {
+        return lastStep.isDone()
+                && (state == State.ABORTED
+                        || (state == State.CUT
+                                && nanoClock.getAsLong() - stateStartNanos
+                                        > SnapshotProtocol.LOG_TIMEOUT.toNanos()));
+    }
+
+    private void enter(State next, Duration timeout) {
+        var _ =
+                thread.schedule(
+                        () -> {
+                            if (state == next) {
+                                abort();
+                            }
+                        },
+                        timeout.toNanos(),
+                        TimeUnit.NANOSECONDS);
+        state = next;
+        stateStartNanos = nanoClock.getAsLong();
+    }
+
+    private void end(State outcome) {
+        long nowNanos = nanoClock.getAsLong();
+        if (state != State.PREPARED) {
+            listener.onResumed(
+                    nowNanos - drainStartNanos,
+                    state == State.HOLDING ? nowNanos - stateStartNanos : 0);
+        }
+        state = outcome;
+        stateStartNanos = nowNanos;
+    }
+
+    private CompletableFuture<Boolean> untilAll(
+            List<LeaderTenure> led, Predicate<LeaderTenure> isReady) {
+        CompletableFuture<Boolean> ready = new CompletableFuture<>();
+        poll(new ArrayList<>(led), isReady, ready);
+        return ready;
+    }
+
+    /** A region that has lost its leader fails the attempt when it is cut. */
+    private void poll(
+            List<LeaderTenure> remaining,
+            Predicate<LeaderTenure> isReady,
+            CompletableFuture<Boolean> ready) {
+        remaining.removeIf(each -> !each.isCurrent() || isReady.test(each));
+        if (remaining.isEmpty()) {
+            ready.complete(true);
+        } else if (nanoClock.getAsLong() - stateStartNanos > DRAIN_TIMEOUT.toNanos()
+                || state == State.ABORTED) {
+            ready.completeExceptionally(
+                    new ChangeRejectedException(
+                            "a transaction in region "
+                                    + remaining.getFirst().peer().id()
+                                    + " has not finished",
+                            null));
         } else {
-            interrupt();
+            var _ =
+                    thread.schedule(
+                            () -> poll(remaining, isReady, ready),
+                            POLL_INTERVAL.toNanos(),
+                            TimeUnit.NANOSECONDS);
         }
     }
 
-    /**
-     * Ends the hold. The future completes if the region accepted no write from the start of the
-     * hold until this call. That needs a quorum, because another leader would not have held its
-     * writes.
-     */
-    CompletableFuture<Void> resume() {
-        end(State.RESUMED);
-        check(State.RESUMED);
-        return tenure.peer().readIndex(Consistency.READ_INDEX).thenRun(() -> check(State.RESUMED));
-    }
-
-    /** Ends the hold and fails its attempt, unless the hold has already ended. */
-    void interrupt() {
-        end(State.INTERRUPTED);
-    }
-
-    private synchronized void end(State outcome) {
-        if (state == State.PREPARED) {
-            state = State.INTERRUPTED;
-        } else if (state == State.HOLDING) {
-            state = outcome;
-            tenure.peer().proposer().barrier().open(scheduler);
-            pauses.record(System.nanoTime() - startNanos, TimeUnit.NANOSECONDS);
-            drained.completeExceptionally(interrupted(tenure.peer()));
+    private void require(State expected) {
+        if (state != expected) {
+            throw timedOut();
         }
     }
 
-    private synchronized void check(State expected) {
-        if (state != expected || !tenure.isCurrent()) {
-            throw interrupted(tenure.peer());
-        }
-    }
-
-    static RuntimeException interrupted(RegionPeer region) {
+    static RuntimeException timedOut() {
         return new ChangeRejectedException(
-                "the write pause of region " + region.id() + " timed out or its leader changed",
-                null);
+                "the write pause timed out, or a leader has changed", null);
     }
 }

@@ -78,6 +78,11 @@ public final class LeaderTenure {
         return peer.propose(new RaftCommand.InEpoch(epochVersion(), entry));
     }
 
+    /** Logs a cut that no entry of a later leader precedes. */
+    public CompletableFuture<ApplyResult> proposeCut(RaftCommand.Cut cut) {
+        return peer.proposer().proposeInState(state, epochVersion(), cut);
+    }
+
     void end() {
         ended.complete(null);
     }

@@ -296,6 +296,7 @@ public final class PeerRegistry {
                 peers.put(id, child);
             }
             replica.metadata().publishBounds(); // before the child can accept a write
+            replica.pins().retain(replica.range());
             childrenToStart.add(child);
             reportChanges.run();
         }

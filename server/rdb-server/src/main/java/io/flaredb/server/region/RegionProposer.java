@@ -77,18 +77,18 @@ public final class RegionProposer {
                 toResult);
     }
 
-    private static boolean isPrepare(RaftCommand entry) {
+    static boolean isPrepare(RaftCommand entry) {
         return entry instanceof RaftCommand.Write(Command.Prepare _)
                 || entry instanceof RaftCommand.IdempotentWrite(_, _, Command.Prepare _);
     }
 
     /**
-     * Proposes a range change that takes effect only with the leader state and the epoch version
-     * under which it was checked.
+     * Proposes a range change or a cut that takes effect only with the leader state and the epoch
+     * version under which it was checked.
      */
-    public CompletableFuture<ApplyResult> proposeRangeChange(
-            GroupState state, long epochVersion, RaftCommand.RangeChange change) {
-        RaftCommand entry = new RaftCommand.InEpoch(epochVersion, change);
+    public CompletableFuture<ApplyResult> proposeInState(
+            GroupState state, long epochVersion, RaftCommand command) {
+        RaftCommand entry = new RaftCommand.InEpoch(epochVersion, command);
         return pendingProposals.add(
                 () -> barrier.submit(entry, () -> proposeStamped(region.group(), state, entry)),
                 () -> {},
@@ -139,6 +139,7 @@ public final class RegionProposer {
 
     /** Rejects new proposals until {@link #resume}. The result completes when none is in flight. */
     public CompletableFuture<Void> pause() {
+        barrier.proposeCuts();
         return pendingProposals.pause();
     }
 

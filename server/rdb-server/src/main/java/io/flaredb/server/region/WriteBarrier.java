@@ -5,100 +5,168 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Delays a region's writes while a read snapshot is cut. An open barrier takes no lock.
+ * Delays a region's proposals while read snapshots are cut. Without a hold, a write takes no lock.
  * Thread-safe.
  */
 public final class WriteBarrier {
-    private final AtomicInteger inFlight = new AtomicInteger();
+    private final AtomicInteger preparesInFlight = new AtomicInteger();
+    private final List<Hold> holds = new CopyOnWriteArrayList<>();
 
-    @GuardedBy("this") // bounded by WriteAdmission
-    private final List<Runnable> queued = new ArrayList<>();
-
-    private volatile @Nullable CompletableFuture<Void> drained; // null while the barrier is open
+    @GuardedBy("this") // bounded by WriteAdmission and by the transaction budget
+    private final List<CompletableFuture<Boolean>> queued = new ArrayList<>();
 
     WriteBarrier() {}
 
-    /** Starts a proposal now, or when the barrier opens. */
-    CompletableFuture<ApplyResult> submit(
-            RaftCommand entry, Supplier<CompletableFuture<ApplyResult>> proposal) {
-        if (!isDelayed(entry)) {
-            return proposal.get();
+    /**
+     * One snapshot's use of the barrier. From the start, it stops transactions, splits and merges.
+     */
+    public final class Hold {
+        private final AtomicBoolean ending = new AtomicBoolean();
+        private volatile boolean pausesWrites;
+        private volatile @Nullable Runnable cut;
+
+        private Hold() {}
+
+        /** Also queues the other writes. Those in flight may be logged before or after the cut. */
+        public void pauseWrites() {
+            pausesWrites = true;
         }
-        inFlight.incrementAndGet(); // before reading drained; close() uses the opposite order
-        if (drained == null) {
-            CompletableFuture<ApplyResult> outcome = Futures.started(proposal);
-            var _ = outcome.whenComplete((_, _) -> leave());
-            return outcome;
+
+        /**
+         * Lets the next write {@link #end} the hold.
+         *
+         * @param proposal proposes the cut; must not block
+         */
+        public void resumeAfter(Runnable proposal) {
+            cut = proposal;
+            if (hasQueued()) {
+                end();
+            }
         }
-        leave();
-        CompletableFuture<Void> opened = new CompletableFuture<>();
-        CompletableFuture<ApplyResult> outcome = opened.thenCompose(_ -> submit(entry, proposal));
-        if (!tryQueue(() -> opened.complete(null))) {
-            opened.complete(null);
+
+        /** Proposes the cut, if there is one, and then the queued writes. Idempotent. */
+        public void end() {
+            if (ending.getAndSet(true)) {
+                return;
+            }
+            try {
+                Runnable proposal = cut;
+                if (proposal != null) {
+                    proposal.run();
+                }
+            } finally {
+                remove(this).forEach(each -> each.complete(true));
+            }
         }
-        return outcome;
     }
 
-    /** Committed transactions must finish before the cut, and renewals change no keys. */
+    public Hold newHold() {
+        Hold hold = new Hold();
+        holds.add(hold);
+        return hold;
+    }
+
+    /** Returns whether a transaction that has passed the barrier may still take locks. */
+    public boolean hasPreparesInFlight() {
+        return preparesInFlight.get() > 0;
+    }
+
+    /** Completes when there is no hold. */
+    public CompletableFuture<?> whenOpen() {
+        return holds.isEmpty()
+                ? CompletableFuture.completedFuture(true)
+                : nextEnd(_ -> true).thenCompose(_ -> whenOpen());
+    }
+
+    /** Starts a proposal now, or when the holds have ended. */
+    CompletableFuture<ApplyResult> submit(
+            RaftCommand entry, Supplier<CompletableFuture<ApplyResult>> proposal) {
+        if (RegionProposer.isPrepare(entry)) {
+            return submitPrepare(proposal);
+        }
+        if (holds.isEmpty() || !isDelayed(entry)) {
+            return proposal.get();
+        }
+        Predicate<Hold> delays =
+                hold ->
+                        hold.pausesWrites
+                                || entry
+                                        instanceof
+                                        RaftCommand.InEpoch(_, RaftCommand.RangeChange _);
+        return holds.stream().anyMatch(delays)
+                ? nextEnd(delays).thenCompose(_ -> submit(entry, proposal))
+                : proposal.get();
+    }
+
+    /**
+     * A prepare is rejected, because the snapshot may be waiting for its locks in another region.
+     */
+    private CompletableFuture<ApplyResult> submitPrepare(
+            Supplier<CompletableFuture<ApplyResult>> proposal) {
+        preparesInFlight.incrementAndGet(); // before reading holds; a drain uses the opposite order
+        if (holds.isEmpty()) {
+            return Futures.started(proposal)
+                    .whenComplete((_, _) -> preparesInFlight.decrementAndGet());
+        }
+        preparesInFlight.decrementAndGet();
+        return holds.stream().allMatch(hold -> hold.cut != null)
+                ? nextEnd(hold -> hold.cut != null).thenCompose(_ -> submitPrepare(proposal))
+                : CompletableFuture.failedFuture(
+                        RegionErrors.serverIsBusy(Duration.ZERO, "a snapshot is being opened"));
+    }
+
+    /** Renewals change no keys, and neither does the end of a transaction after the drain. */
     private static boolean isDelayed(RaftCommand entry) {
         return switch (entry) {
-            case RaftCommand.IdempotentWrite write -> isDelayed(write.command());
-            case RaftCommand.Write write -> isDelayed(write.command());
+            case RaftCommand.IdempotentWrite write ->
+                    !(write.command() instanceof Command.TransactionCommand);
+            case RaftCommand.Write write ->
+                    !(write.isRenewal() || write.command() instanceof Command.TransactionCommand);
             case RaftCommand.InEpoch wrapped -> isDelayed(wrapped.command());
             case RaftCommand.PinCommand _, RaftCommand.Tick _ -> false;
             default -> true;
         };
     }
 
-    private static boolean isDelayed(Command command) {
-        return !(command instanceof Command.Finish
-                || command instanceof Command.DeleteCommitRecords
-                || command instanceof Command.RenewLeases);
-    }
-
-    private synchronized boolean tryQueue(Runnable resume) {
-        return drained != null && queued.add(resume);
-    }
-
-    private void leave() {
-        if (inFlight.decrementAndGet() == 0) {
-            completeIfDrained();
+    /** Completes when any hold ends, or at once if none matches. */
+    private CompletableFuture<Boolean> nextEnd(Predicate<Hold> delays) {
+        CompletableFuture<Boolean> ended = new CompletableFuture<>();
+        synchronized (this) {
+            if (holds.stream().anyMatch(delays)) {
+                queued.add(ended);
+            } else {
+                ended.complete(true);
+            }
         }
+        proposeCuts();
+        return ended;
     }
 
-    private void completeIfDrained() {
-        CompletableFuture<Void> waiting = drained;
-        if (waiting != null && inFlight.get() == 0) {
-            waiting.complete(null);
-        }
+    /** Ends the holds that only wait for the next write. */
+    void proposeCuts() {
+        holds.stream().filter(hold -> hold.cut != null).forEach(Hold::end);
     }
 
-    /**
-     * Queues later writes. Calls must alternate with those of {@link #open}.
-     *
-     * @return completes when the earlier writes have finished, unless the barrier opens first
-     */
-    public CompletableFuture<Void> close() {
-        CompletableFuture<Void> waiting = new CompletableFuture<>();
-        drained = waiting;
-        completeIfDrained();
-        return waiting;
+    private synchronized boolean hasQueued() {
+        return !queued.isEmpty();
     }
 
-    /** Admits writes again, and proposes the queued ones on {@code executor}. */
-    public synchronized void open(Executor executor) {
-        drained = null;
-        List<Runnable> resumed = List.copyOf(queued);
+    private synchronized List<CompletableFuture<Boolean>> remove(Hold hold) {
+        holds.remove(hold);
+        List<CompletableFuture<Boolean>> resumed = List.copyOf(queued);
         queued.clear();
-        Futures.dispatch(executor, () -> resumed.forEach(Runnable::run));
+        return resumed;
     }
 }

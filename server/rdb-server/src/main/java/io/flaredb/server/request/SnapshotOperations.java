@@ -40,6 +40,8 @@ record SnapshotOperations(
                 (request, caller) -> {
                     authorizer.requireNode(KvMethod.SNAPSHOT_STEP.name(), caller);
                     KvRequestValidator.range(request.getKey(), ByteString.EMPTY);
+                    KvRequestValidator.range(
+                            request.getRange().getStartKey(), request.getRange().getEndKey());
                     return new KvOperation.Delegated<>(() -> participant.execute(request));
                 });
     }

@@ -82,7 +82,11 @@ final class CommitAttempt {
     CompletableFuture<CommandResult> decide(boolean tryParallel) {
         KeyRange local = writer.region().range();
         Command.Prepare part = plan.partIn(local, id, anchor);
-        return locateAfter(local)
+        return writer.region()
+                .proposer()
+                .barrier()
+                .whenOpen()
+                .thenCompose(_ -> locateAfter(local))
                 .thenCompose(_ ->
                         tryParallel && !unprepared.isEmpty() && !table.blocks(Footprint.of(part))
                                 ? prepareInParallel(part)

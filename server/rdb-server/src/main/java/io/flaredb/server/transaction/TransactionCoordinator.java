@@ -250,16 +250,6 @@ public final class TransactionCoordinator implements AutoCloseable {
                 : anchor.stateMachine().transactions().stateOf(id);
     }
 
-    /**
-     * Completes when all participants have applied the commits that a region has decided so far.
-     */
-    public CompletableFuture<Void> finishCommits(RegionPeer region) {
-        return CompletableFuture.allOf(
-                region.stateMachine().transactions().commits().stream()
-                        .map(recovery::finishCommit)
-                        .toArray(CompletableFuture<?>[]::new));
-    }
-
     /** Lets the waiting requests time out. Idempotent. */
     @Override
     public void close() {

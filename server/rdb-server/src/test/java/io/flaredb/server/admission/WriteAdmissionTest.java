@@ -52,7 +52,8 @@ class WriteAdmissionTest {
                                     null,
                                     result -> result);
             Command put = new Command.CasPut(KEY, KEY);
-            region.proposer().barrier().close().join();
+            var hold = region.proposer().barrier().newHold();
+            hold.pauseWrites();
             // One write fills the shared budget, and one the reserve for small writes.
             var paused = List.of(write.apply(put), write.apply(put));
             assertThatThrownBy(() -> write.apply(put)).isInstanceOf(RegionException.class);
@@ -60,7 +61,7 @@ class WriteAdmissionTest {
             write.apply(new Command.Finish(UUID.randomUUID(), true)).join();
 
             assertThat(paused).noneMatch(CompletableFuture::isDone);
-            region.proposer().barrier().open(Runnable::run);
+            hold.end();
         }
     }
 }

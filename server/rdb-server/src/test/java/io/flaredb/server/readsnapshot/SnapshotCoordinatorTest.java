@@ -43,7 +43,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -136,11 +135,12 @@ class SnapshotCoordinatorTest {
                 .addHandlesBuilder()
                 .setId(1)
                 .setLifetimeMs(60_000);
+        deliver(step.setStep(Step.STEP_DRAIN)).join();
         deliver(step.setStep(Step.STEP_HOLD)).join();
 
         assertThat(DirectCalls.put(node, region).join().hasRegionError()).isFalse();
 
-        for (Step late : List.of(Step.STEP_HOLD, Step.STEP_CUT, Step.STEP_RESUME)) {
+        for (Step late : List.of(Step.STEP_HOLD, Step.STEP_CUT)) {
             assertThatThrownBy(() -> deliver(step.setStep(late)).join())
                     .hasMessageContaining("timed out");
         }
@@ -172,23 +172,9 @@ class SnapshotCoordinatorTest {
     }
 
     @Test
-    void retryOfAFailedCutRequestsALongerHold() {
-        AtomicInteger failedCuts = new AtomicInteger();
-        afterStep =
-                step -> {
-                    if (step.getStep() == Step.STEP_PREPARE) {
-                        failedCuts.set(step.getFailedCuts());
-                    } else if (step.getStep() == Step.STEP_HOLD
-                            && WriteHold.timeoutAfter(failedCuts.get()).toMillis() < 1_000) {
-                        throw new UnavailableException("too slow");
-                    }
-                };
-        assertThat(open("alice", 1)).isPositive();
-    }
-
-    @Test
     void leaseRenewalOvertakesHeldWrites() {
-        region.proposer().barrier().close().join();
+        var hold = region.proposer().barrier().newHold();
+        hold.pauseWrites();
         var held = DirectCalls.put(node, region);
 
         call(
@@ -200,7 +186,7 @@ class SnapshotCoordinatorTest {
                         .build());
 
         assertThat(held).isNotDone();
-        region.proposer().barrier().open(Runnable::run);
+        hold.end();
         assertThat(held.join().hasRegionError()).isFalse();
     }
 
@@ -221,33 +207,31 @@ class SnapshotCoordinatorTest {
     }
 
     @Test
-    void endKeyThatDoesNotAdvanceFailsOnlyItsAttempt() {
-        alterResponse =
-                response -> response.toBuilder().setEndKey(ByteString.copyFromUtf8("m")).build();
-        awaitFailure("an end key that is not after the requested key");
+    void responseThatOmitsItsRegionFailsOnlyItsAttempt() {
+        alterResponse = response -> response.toBuilder().clearRanges().build();
+        awaitFailure("a region is changing");
 
         alterResponse = UnaryOperator.identity();
         assertThat(open("alice", 1)).isPositive();
     }
 
     @Test
-    void cutWhoseHoldEndedEarlyIsDiscardedAndRepeated() {
+    void unconfirmedCutIsDiscardedAndRepeated() {
         AtomicLong discarded = new AtomicLong();
         afterStep =
                 step -> {
                     if (step.getStep() == Step.STEP_CUT
                             && discarded.compareAndSet(0, step.getTimestamp())) {
-                        var _ =
-                                deliver(
-                                        SnapshotStepRequest.newBuilder()
-                                                .setStep(Step.STEP_PREPARE)); // another coordinator
+                        throw new UnavailableException("the response was lost");
                     }
                 };
 
         long timestamp = open("alice", 1);
 
         assertThat(timestamp).isGreaterThan(discarded.get());
-        assertThat(region.pins().timestamps()).containsExactly(timestamp);
+        await().atMost(TestStores.DEADLINE)
+                .untilAsserted(
+                        () -> assertThat(region.pins().timestamps()).containsExactly(timestamp));
     }
 
     @Test

@@ -99,7 +99,11 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.Merge(RaftCommand.Merge.Step.ABORT, MergeSource.NONE));
         commands.add(new RaftCommand.RaiseVersionBase(7));
         commands.add(new RaftCommand.MarkWatched());
-        commands.add(new RaftCommand.Cut(7, List.of(new SnapshotHandle("alice", 1, 1_000, false))));
+        commands.add(
+                new RaftCommand.Cut(
+                        7,
+                        KeyRange.startingWith(Bytes.utf8("app/")),
+                        List.of(new SnapshotHandle("alice", 1, 1_000, false))));
         commands.add(new RaftCommand.UpdatePin(7, "alice", 1, true));
         commands.add(new RaftCommand.RenewVersions(List.of(key, value)));
         commands.add(new RaftCommand.ExpireAllSessions(8));

@@ -84,6 +84,9 @@ record Convergence(SimulatedCluster cluster) {
         if (replica.mergePhase() != MergePhase.NONE) {
             return "is in a merge";
         }
+        if (!replica.pins().timestamps().isEmpty()) {
+            return "has a read snapshot";
+        }
         TransactionTable transactions = replica.stateMachine().transactions();
         if (transactions.hasLocks() || !transactions.commits().isEmpty()) {
             return "has an unfinished transaction";

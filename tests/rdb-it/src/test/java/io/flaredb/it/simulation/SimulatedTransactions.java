@@ -3,6 +3,7 @@ package io.flaredb.it.simulation;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.ScanDigest;
 import io.flaredb.it.history.append.ListAppendChecker;
 import io.flaredb.it.history.append.ListOperation;
@@ -17,6 +18,8 @@ import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.SnapshotOpenRequest;
+import io.flaredb.proto.kv.SnapshotUpdateRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.NavigableMap;
@@ -40,6 +43,9 @@ final class SimulatedTransactions extends SimulatedWorkload {
 
     @Override
     CompletableFuture<?> runOperation(SimulatedClient client) {
+        if (world.chance(0.1)) {
+            return readSnapshot(client);
+        }
         long startNanos = world.nowNanos();
         RegionContext.Builder context = RegionContext.newBuilder();
         if (world.chance(0.3)) {
@@ -62,6 +68,69 @@ final class SimulatedTransactions extends SimulatedWorkload {
                     reads.forEach((key, read) -> attempt.add(key, read.join()));
                     return attempt.commit(client, reads.firstKey());
                 });
+    }
+
+    /** Reads every current list of a range, and leaves some snapshots to expire. */
+    private CompletableFuture<?> readSnapshot(SimulatedClient client) {
+        long startNanos = world.nowNanos();
+        String start = world.chance(0.5) ? "" : world.pick(LETTERS.subList(0, 4));
+        String end = world.chance(0.5) ? "" : world.pick(LETTERS.subList(4, 8)) + "0";
+        KeyRange range = new KeyRange(Bytes.utf8(start), Bytes.utf8(end));
+        List<String> keys =
+                LETTERS.stream()
+                        .map(letter -> letter + "/list" + startNanos / KEY_LIFETIME_NANOS)
+                        .filter(key -> range.contains(Bytes.utf8(key)))
+                        .toList();
+        var open =
+                SnapshotOpenRequest.newBuilder()
+                        .setHandleId(++lastElement)
+                        .setLifetimeMs(5_000)
+                        .setStartKey(utf8(start))
+                        .setEndKey(utf8(end))
+                        .build();
+        return send(client, KvMethod.SNAPSHOT_OPEN, open, start)
+                .thenCompose(opened -> {
+                    var update =
+                            SnapshotUpdateRequest.newBuilder()
+                                    .setHandleId(open.getHandleId())
+                                    .setTimestamp(opened.getTimestamp())
+                                    .setStartKey(utf8(start))
+                                    .setEndKey(utf8(end))
+                                    .build();
+                    return readAt(client, keys, opened.getTimestamp(), startNanos)
+                            .thenCompose(_ ->
+                                    send(
+                                            client,
+                                            world.chance(0.2)
+                                                    ? KvMethod.SNAPSHOT_RENEW
+                                                    : KvMethod.SNAPSHOT_RELEASE,
+                                            update,
+                                            start));
+                });
+    }
+
+    private CompletableFuture<?> readAt(
+            SimulatedClient client, List<String> keys, long timestamp, long startNanos) {
+        long openedNanos = world.nowNanos();
+        RegionContext context = RegionContext.newBuilder().setSnapshotTimestamp(timestamp).build();
+        List<ListOperation> reads = new ArrayList<>();
+        return CompletableFuture.allOf(
+                        keys.stream()
+                                .map(key ->
+                                        get(client, key, context)
+                                                .thenAccept(response ->
+                                                        reads.add(toRead(key, response))))
+                                .toArray(CompletableFuture<?>[]::new))
+                .whenComplete((_, _) ->
+                        history.add(
+                                new ListTransaction(
+                                        "snapshot" + history.size(),
+                                        Status.COMMITTED,
+                                        startNanos,
+                                        openedNanos,
+                                        OptionalLong.of(timestamp),
+                                        reads)))
+                .thenRun(() -> world.reached("read snapshot checked"));
     }
 
     private final class Attempt {

@@ -79,7 +79,7 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
 
     /** Reads the entries of all extensions from a snapshot, one page per step of the iterator. */
     Iterable<ExportExtensionsResponse> extensionPages(long timestamp, boolean countOnly) {
-        KvSender pinned = new PinnedSender(backend.kv(), timestamp, () -> false);
+        KvSender pinned = new PinnedSender(backend.kv(), timestamp);
         return () ->
                 new AbstractIterator<>() {
                     private Bytes start = Namespace.ALL.startInclusive();

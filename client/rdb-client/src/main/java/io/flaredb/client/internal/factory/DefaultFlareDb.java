@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.factory;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -299,13 +300,13 @@ public final class DefaultFlareDb implements FlareDb {
     }
 
     @Override
-    public Snapshot snapshot(Duration lifetime) {
-        return snapshots.open(lifetime);
+    public Snapshot snapshot(KeyRange range, Duration lifetime) {
+        return snapshots.open(range, lifetime);
     }
 
     @Override
-    public CompletableFuture<Snapshot> snapshotAsync(Duration lifetime) {
-        return snapshots.openAsync(lifetime);
+    public CompletableFuture<Snapshot> snapshotAsync(KeyRange range, Duration lifetime) {
+        return snapshots.openAsync(range, lifetime);
     }
 
     @Override

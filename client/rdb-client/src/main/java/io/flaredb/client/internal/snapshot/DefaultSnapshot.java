@@ -11,6 +11,7 @@ import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.snapshot.AsyncSnapshotReader;
 import io.flaredb.client.snapshot.Snapshot;
@@ -30,17 +31,19 @@ import java.util.concurrent.atomic.AtomicBoolean;
 /** An open snapshot. Thread-safe. */
 final class DefaultSnapshot implements Snapshot {
     private final SnapshotClient client;
+    private final KeyRange range;
     private final long handleId;
     private final long timestamp;
     private final AtomicBoolean closed = new AtomicBoolean();
     private final CasKv kv;
     private final RawSnapshotReader raw;
 
-    DefaultSnapshot(SnapshotClient client, long handleId, long timestamp) {
+    DefaultSnapshot(SnapshotClient client, KeyRange range, long handleId, long timestamp) {
+        this.range = range;
         this.client = client;
         this.handleId = handleId;
         this.timestamp = timestamp;
-        KvSender sender = new PinnedSender(client.kv(), timestamp, closed::get);
+        KvSender sender = new PinnedSender(client.kv(), timestamp, range, closed::get);
         this.kv = client.casOver().apply(sender);
         this.raw = new RawSnapshotReader(client.rawOver().apply(sender));
     }
@@ -100,11 +103,14 @@ final class DefaultSnapshot implements Snapshot {
         return client.kv()
                 .read(
                         method,
-                        Bytes.EMPTY,
+                        range.startInclusive(),
                         region ->
                                 SnapshotUpdateRequest.newBuilder()
                                         .setContext(region.context())
                                         .setHandleId(handleId)
+                                        .setStartKey(
+                                                KvMessageMapper.toProto(range.startInclusive()))
+                                        .setEndKey(KvMessageMapper.toProto(range.endExclusive()))
                                         .setTimestamp(timestamp)
                                         .build(),
                         (region, response) -> response.getLost(),

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.snapshot;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.KvWrite;
@@ -15,11 +16,16 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Names a snapshot in every read that it sends, until the snapshot is closed. */
-public record PinnedSender(KvSender sender, long timestamp, BooleanSupplier closed)
+public record PinnedSender(KvSender sender, long timestamp, KeyRange range, BooleanSupplier closed)
         implements KvSender {
+    /** Creates a sender that leaves all checks to the stores. */
+    public PinnedSender(KvSender sender, long timestamp) {
+        this(sender, timestamp, KeyRange.ALL, () -> false);
+    }
+
     @Override
     public KvSender forBlockingCallers() {
-        return new PinnedSender(sender.forBlockingCallers(), timestamp, closed);
+        return new PinnedSender(sender.forBlockingCallers(), timestamp, range, closed);
     }
 
     @Override
@@ -48,6 +54,12 @@ public record PinnedSender(KvSender sender, long timestamp, BooleanSupplier clos
     }
 
     private RegionRef pinned(RegionRef region) {
+        // Such a region would report the snapshot as lost. The others check each key.
+        if (region.range().intersect(range).isEmpty()) {
+            throw new InvalidRequestException(
+                    "the read is not within the range of the snapshot, from %s to %s; open a snapshot of a wider range"
+                            .formatted(range.startInclusive(), range.endExclusive()));
+        }
         return new RegionRef.Plain(
                 region.regionId(),
                 region.range(),

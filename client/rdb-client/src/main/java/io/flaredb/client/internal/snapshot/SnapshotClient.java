@@ -1,10 +1,11 @@
 package io.flaredb.client.internal.snapshot;
 
-import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.proto.kv.KvMethod;
@@ -27,15 +28,16 @@ public record SnapshotClient(
         OperationRunner dispatching,
         Function<KvSender, CasKv> casOver,
         Function<KvSender, RawKv> rawOver) {
-    public Snapshot open(Duration lifetime) {
-        return FutureWaiter.resource(openOn(direct, lifetime), Snapshot::closeAsync);
+    public Snapshot open(KeyRange range, Duration lifetime) {
+        return FutureWaiter.resource(openOn(direct, range, lifetime), Snapshot::closeAsync);
     }
 
-    public CompletableFuture<Snapshot> openAsync(Duration lifetime) {
-        return openOn(dispatching, lifetime);
+    public CompletableFuture<Snapshot> openAsync(KeyRange range, Duration lifetime) {
+        return openOn(dispatching, range, lifetime);
     }
 
-    private CompletableFuture<Snapshot> openOn(OperationRunner runner, Duration lifetime) {
+    private CompletableFuture<Snapshot> openOn(
+            OperationRunner runner, KeyRange range, Duration lifetime) {
         long lifetimeMillis = TimeUnit.MILLISECONDS.convert(lifetime);
         long handleId = UUID.randomUUID().getLeastSignificantBits(); // never 0
         CompletableFuture<Snapshot> opened =
@@ -44,16 +46,25 @@ public record SnapshotClient(
                         deadline ->
                                 kv.read(
                                         KvMethod.SNAPSHOT_OPEN,
-                                        Bytes.EMPTY,
+                                        range.startInclusive(),
                                         region ->
                                                 SnapshotOpenRequest.newBuilder()
                                                         .setContext(region.context())
                                                         .setHandleId(handleId)
+                                                        .setStartKey(
+                                                                KvMessageMapper.toProto(
+                                                                        range.startInclusive()))
+                                                        .setEndKey(
+                                                                KvMessageMapper.toProto(
+                                                                        range.endExclusive()))
                                                         .setLifetimeMs(lifetimeMillis)
                                                         .build(),
                                         (region, response) ->
                                                 new DefaultSnapshot(
-                                                        this, handleId, response.getTimestamp()),
+                                                        this,
+                                                        range,
+                                                        handleId,
+                                                        response.getTimestamp()),
                                         deadline));
         CompletableFuture<Snapshot> result = new CompletableFuture<>();
         opened.whenComplete((snapshot, failure) -> {

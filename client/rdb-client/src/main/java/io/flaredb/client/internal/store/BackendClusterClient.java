@@ -87,7 +87,7 @@ public final class BackendClusterClient implements ClusterClient {
             KvSender sender = senderFor(method, request, user);
             long snapshot = method.context(request).getSnapshotTimestamp();
             if (snapshot != 0) {
-                sender = new PinnedSender(sender, snapshot, () -> false);
+                sender = new PinnedSender(sender, snapshot);
             }
             if (!user.getOnBehalfOf().isEmpty()) {
                 sender = new ContextSender(user, sender);

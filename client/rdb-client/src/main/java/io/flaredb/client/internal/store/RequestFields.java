@@ -19,7 +19,7 @@ final class RequestFields {
 
     static Bytes key(Object request) {
         if (request instanceof SnapshotOpenRequest || request instanceof SnapshotUpdateRequest) {
-            return Bytes.EMPTY; // the leader of the first region coordinates snapshots
+            return KvMessageMapper.toBytes((ByteString) get(request, "start_key"));
         }
         return KvMessageMapper.toBytes((ByteString) get(request, "key"));
     }

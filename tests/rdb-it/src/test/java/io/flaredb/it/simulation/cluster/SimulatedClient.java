@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.RegionRef;
@@ -27,6 +28,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import java.util.Collection;
@@ -186,6 +188,11 @@ public final class SimulatedClient implements ClusterClient {
                         result.complete(value);
                     } else if (Futures.unwrap(failure) instanceof CrossRegionException) {
                         result.completeExceptionally(failure);
+                    } else if (Futures.unwrap(failure).getCause()
+                            instanceof ChangeRejectedException rejected) {
+                        result.completeExceptionally(
+                                new RequestRejectedException(
+                                        String.valueOf(rejected.getMessage())));
                     } else if (world.nowNanos() >= endNanos) {
                         result.completeExceptionally(new UnavailableException("timed out"));
                     } else {

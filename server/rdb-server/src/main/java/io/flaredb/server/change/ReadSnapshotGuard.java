@@ -1,0 +1,76 @@
+package io.flaredb.server.change;
+
+import com.google.common.collect.HashMultimap;
+import com.google.common.collect.Multimaps;
+import com.google.common.collect.SetMultimap;
+import com.google.common.collect.Sets;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.server.control.ChangeRejectedException;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Postpones a scheduler's step while it would leave an open read snapshot on a minority of a
+ * region's replicas. A new replica has no earlier snapshot, and a merge keeps one only where both
+ * regions have it.
+ *
+ * <p>The checks fail with {@link ChangeRejectedException}. A store that does not respond counts as
+ * having no snapshots.
+ */
+record ReadSnapshotGuard(StoreAdminClient stores) {
+    CompletableFuture<?> checkRemoval(Region region, List<Peer> alive, Peer removed) {
+        return holders(region.getId(), alive)
+                .thenAccept(holders ->
+                        holders.asMap()
+                                .values()
+                                .forEach(storeIds -> {
+                                    if (storeIds.contains(removed.getStoreId())
+                                            && storeIds.size() - 1
+                                                    <= (region.getPeersCount() - 1) / 2) {
+                                        throw postponed();
+                                    }
+                                }));
+    }
+
+    CompletableFuture<?> checkMerge(Region target, long sourceId) {
+        return holders(target.getId(), target.getPeersList())
+                .thenAcceptBoth(
+                        holders(sourceId, target.getPeersList()),
+                        (left, right) -> {
+                            for (long timestamp :
+                                    Sets.intersection(left.keySet(), right.keySet())) {
+                                Set<Long> kept =
+                                        Sets.intersection(
+                                                left.get(timestamp), right.get(timestamp));
+                                if (kept.size() <= target.getPeersCount() / 2) {
+                                    throw postponed();
+                                }
+                            }
+                        });
+    }
+
+    /** Returns the IDs of the stores that have each snapshot. */
+    private CompletableFuture<SetMultimap<Long, Long>> holders(long regionId, List<Peer> peers) {
+        SetMultimap<Long, Long> holders = Multimaps.synchronizedSetMultimap(HashMultimap.create());
+        return CompletableFuture.allOf(
+                        peers.stream()
+                                .map(Peer::getStoreId)
+                                .map(store ->
+                                        stores.membership(store, regionId)
+                                                .thenAccept(view ->
+                                                        view.getReadSnapshotsList()
+                                                                .forEach(timestamp ->
+                                                                        holders.put(
+                                                                                timestamp, store))))
+                                .toArray(CompletableFuture<?>[]::new))
+                .handle((_, _) -> holders);
+    }
+
+    private static RuntimeException postponed() {
+        return new ChangeRejectedException(
+                "waiting for the end of a backup or read snapshot that needs the current replicas",
+                null);
+    }
+}
