@@ -23,10 +23,6 @@ import org.rocksdb.RocksDBException;
  * time, except for {@link #cancel}.
  */
 public final class SpaceReclaimer implements AutoCloseable {
-    /**
-     * An older RocksDB snapshot belongs to an export, a checksum or a pin, not to a single read.
-     */
-    private static final long LONG_SNAPSHOT_SECONDS = 2;
 
     private final DataDirectory directory;
     private final RocksHandle rocks;
@@ -77,16 +73,8 @@ public final class SpaceReclaimer implements AutoCloseable {
     }
 
     private boolean compactGarbage(ColumnFamily family) {
-        boolean useful = !hasLongSnapshot();
-        return run(
-                family,
-                each -> useful && each.compactGarbage(replicas.notWritableReason() != null));
-    }
 
-    /** A compaction would have to keep the deleted entries that such a snapshot can read. */
-    private boolean hasLongSnapshot() {
-        long seconds = rocks.use(RocksStore::oldestSnapshotAgeSeconds);
-        return seconds > LONG_SNAPSHOT_SECONDS;
+        return run(family, each -> each.compactGarbage(replicas.notWritableReason() != null));
     }
 
     /** Compacts all data, except for the ranges whose output might not fit on the disk. */

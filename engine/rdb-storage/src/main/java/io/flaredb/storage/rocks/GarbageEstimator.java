@@ -14,9 +14,12 @@ import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
+import org.rocksdb.ColumnFamilyHandle;
 import org.rocksdb.Options;
 import org.rocksdb.ReadOptions;
+import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
+import org.rocksdb.SstFileMetaData;
 import org.rocksdb.SstFileReader;
 import org.rocksdb.SstFileReaderIterator;
 
@@ -26,7 +29,10 @@ import org.rocksdb.SstFileReaderIterator;
  *
  * <p>A tombstone does not record the size of the value that it deletes, so the table properties
  * only show which files are worth measuring. A measurement reads the file and looks up a sample of
- * its keys in the database. A restart loses only the measurements. Not thread-safe.
+ * its keys in the database. A restart loses only the measurements.
+ *
+ * <p>A compaction must keep the entries that a RocksDB snapshot can read. Measured garbage
+ * therefore counts only after the older snapshots have been released. Not thread-safe.
  */
 final class GarbageEstimator {
     /** The number of keys that a measurement looks up, at equal byte distances in the file. */
@@ -49,11 +55,15 @@ final class GarbageEstimator {
 
     // The keys are file paths.
     private final Map<String, Measurement> measurements = new HashMap<>();
+    private final Map<String, PinnedGarbage> pinned = new HashMap<>();
     private final Set<String> inDeletedRanges = new HashSet<>();
     private Map<String, Double> suspectedEntries = Map.of();
     private Set<String> knownFiles = Set.of();
 
     private record Measurement(double suspectedEntries, long garbageBytes) {}
+
+    /** The result of a measurement that does not hold for the snapshots below a sequence number. */
+    private record PinnedGarbage(long sequence, long bytes) {}
 
     /** The entries of a memtable or an SST file, which supersede those of older files. */
     record NewerEntries(long entries, long tombstones, long rawBytes) {
@@ -76,7 +86,7 @@ final class GarbageEstimator {
      *
      * @param deleted the ranges that received a range tombstone since the last call
      * @param eager whether a single delete justifies a measurement
-     * @return false if files remain to be measured by the next call
+     * @return false if files remain to be measured by the next call, or snapshots still pin garbage
      */
     boolean update(
             SstLayout layout,
@@ -89,6 +99,8 @@ final class GarbageEstimator {
         Set<String> live = files.stream().map(file -> file.path).collect(Collectors.toSet());
         measurements.keySet().retainAll(live);
         inDeletedRanges.retainAll(live);
+        pinned.keySet().retainAll(live);
+        countUnpinnedGarbage();
         suspectedEntries = new HashMap<>();
         distribute(memtable, files);
         for (SstFile file : files) {
@@ -109,8 +121,11 @@ final class GarbageEstimator {
         }
         knownFiles = live;
 
+        // Replacing a pinned result would postpone it for as long as deletes and snapshots
+        // continue.
         List<SstFile> due =
                 files.stream()
+                        .filter(file -> !pinned.containsKey(file.path))
                         .filter(file -> isDue(file, eager))
                         .sorted(Comparator.comparingDouble(this::suspectedShare).reversed())
                         .toList();
@@ -122,7 +137,37 @@ final class GarbageEstimator {
             measure(file);
             measuredBytes += file.sizeBytes;
         }
-        return true;
+        return pinned.isEmpty();
+    }
+
+    private void countUnpinnedGarbage() throws RocksDBException {
+        long oldest =
+                store.rocks().getLongProperty("rocksdb.oldest-snapshot-sequence"); // 0 if none
+        Map.copyOf(pinned)
+                .forEach((path, garbage) -> {
+                    if (oldest == 0 || oldest >= garbage.sequence()) {
+                        pinned.remove(path);
+                        measurements.computeIfPresent(
+                                path,
+                                (_, last) ->
+                                        new Measurement(last.suspectedEntries(), garbage.bytes()));
+                    }
+                });
+    }
+
+    /** Returns a sequence number from which snapshots see all writes to the family so far. */
+    private long lastWriteSequence() throws RocksDBException {
+        RocksDB rocks = store.rocks();
+        ColumnFamilyHandle handle = store.handle(family);
+        if (rocks.getLongProperty(handle, "rocksdb.num-entries-active-mem-table") > 0
+                || rocks.getLongProperty(handle, "rocksdb.num-entries-imm-mem-tables") > 0) {
+            return rocks.getLatestSequenceNumber();
+        }
+        return rocks.getColumnFamilyMetaData(handle).levels().stream()
+                .flatMap(level -> level.files().stream())
+                .mapToLong(SstFileMetaData::largestSeqno)
+                .max()
+                .orElse(0);
     }
 
     private static boolean overlaps(SstFile file, KeyRange range) {
@@ -157,10 +202,13 @@ final class GarbageEstimator {
         }
         double step =
                 eager ? 0 : Math.max((double) file.entries / FIRST_MEASUREMENT_DIVISOR, before / 2);
-        return inDeletedRanges.contains(file.path) || suspected > before + step;
+        // No table property shows the overwritten entries that a compaction kept for a snapshot.
+        return inDeletedRanges.contains(file.path)
+                || suspected > before + step
+                || (eager && last == null);
     }
 
-    /** Returns the garbage that the last measurement of a file found, or 0 if there was none. */
+    /** Returns the measured garbage of a file that no snapshot can read. */
     long garbageBytes(SstFile file) {
         Measurement last = measurements.get(file.path);
         return last == null ? 0 : last.garbageBytes();
@@ -178,7 +226,12 @@ final class GarbageEstimator {
         inDeletedRanges.remove(file.path);
         try {
             long garbageBytes = (long) (file.sizeBytes * (1 - liveShare(file)));
-            measurements.put(file.path, new Measurement(suspected(file), garbageBytes));
+            long unpinnedBytes = Math.min(garbageBytes, garbageBytes(file));
+            measurements.put(file.path, new Measurement(suspected(file), unpinnedBytes));
+            if (garbageBytes > unpinnedBytes) {
+                pinned.put(file.path, new PinnedGarbage(lastWriteSequence(), garbageBytes));
+                countUnpinnedGarbage();
+            }
         } catch (RocksDBException e) {
             if (Files.exists(Path.of(file.path))) { // otherwise a compaction has replaced it
                 throw e;

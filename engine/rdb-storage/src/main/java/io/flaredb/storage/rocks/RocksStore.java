@@ -19,7 +19,6 @@ import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.EnumSet;
@@ -430,16 +429,6 @@ public final class RocksStore implements AutoCloseable {
     /** Returns the options with which every column family was opened. */
     ColumnFamilyOptions familyOptions() {
         return rocksOptions.family();
-    }
-
-    /** Returns the age of the oldest unreleased {@link #snapshot}, or 0 if there is none. */
-    public long oldestSnapshotAgeSeconds() {
-        try {
-            long created = rocks.getLongProperty("rocksdb.oldest-snapshot-time");
-            return created == 0 ? 0 : Instant.now().getEpochSecond() - created;
-        } catch (RocksDBException e) {
-            throw RocksErrors.onRead(directory, e);
-        }
     }
 
     /**

@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class SpaceReclaimerTest {
     private static final int KEYS = 200;
@@ -62,12 +63,7 @@ class SpaceReclaimerTest {
     })
     void reclaimsSpaceWithoutFurtherWrites(String deletion, boolean restart) {
         fill(KEYS);
-        switch (deletion) {
-            case "keys" -> forKeys(KEYS, (batch, i) -> batch.delete(key(i)));
-            case "range" -> apply(batch -> batch.deleteRange(KeyRange.ALL));
-            case "overwrite" -> forKeys(KEYS, (batch, i) -> batch.put(key(i), noise(10)));
-            default -> engine.replicas().destroy(REGION, KeyRange.ALL);
-        }
+        deleteAll(deletion);
         if (restart) {
             close();
             open();
@@ -76,6 +72,60 @@ class SpaceReclaimerTest {
         reclaim();
 
         assertThat(reclaimer.dataBytes()).isLessThan(ALL_BYTES / 10);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"keys", "range", "overwrite", "replica"})
+    void compactsAsSoonAsNoSnapshotCanReadTheDeletedData(String deletion) throws IOException {
+        fill(KEYS);
+
+        PinnedView older = engine.pin();
+        deleteAll(deletion);
+        reclaim();
+        List<Path> waiting = sstFiles();
+        reclaim();
+        assertThat(sstFiles()).isEqualTo(waiting);
+
+        try (var _ = engine.pin()) {
+            older.close();
+            reclaim();
+
+            assertThat(reclaimer.dataBytes()).isLessThan(ALL_BYTES / 10);
+        }
+    }
+
+    @Test
+    void reclaimsDuringContinuousDeletesAndOverlappingSnapshots() {
+        fill(KEYS);
+        PinnedView open = engine.pin();
+        for (int end = 20; end <= KEYS; end += 20) {
+            PinnedView next = engine.pin();
+            open.close();
+            open = next;
+            KeyRange range = new KeyRange(key(end - 20), key(end));
+            apply(batch -> batch.deleteRange(range));
+            reclaimer.compactDeletedData();
+        }
+
+        assertThat(reclaimer.dataBytes()).isLessThan(ALL_BYTES * 3 / 4);
+        open.close();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"keys", "range", "overwrite"})
+    void reclaimsDataThatAManualCompactionKeptForASnapshot(String deletion) {
+        fill(KEYS);
+        PinnedView older = engine.pin();
+        deleteAll(deletion);
+        reclaimer.compactAllData();
+        apply(batch -> batch.putVersioned(key(0), noise(1), ExpiryChange.KEEP));
+
+        try (var _ = engine.pin()) {
+            older.close();
+            reclaim();
+
+            await().until(() -> reclaimer.dataBytes() < ALL_BYTES / 10);
+        }
     }
 
     @Test
@@ -164,6 +214,15 @@ class SpaceReclaimerTest {
     private long tombstonesSkippedByCount() {
         return engine.rocks()
                 .use(store -> SkippedTombstones.during(store, () -> engine.count(KeyRange.ALL, 1)));
+    }
+
+    private void deleteAll(String deletion) {
+        switch (deletion) {
+            case "keys" -> forKeys(KEYS, (batch, i) -> batch.delete(key(i)));
+            case "range" -> apply(batch -> batch.deleteRange(KeyRange.ALL));
+            case "overwrite" -> forKeys(KEYS, (batch, i) -> batch.put(key(i), noise(10)));
+            default -> engine.replicas().destroy(REGION, KeyRange.ALL);
+        }
     }
 
     private void reclaim() {
