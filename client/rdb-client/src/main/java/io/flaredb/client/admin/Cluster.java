@@ -272,8 +272,7 @@ public interface Cluster {
      *
      * @return the ID of the merged region, which is that of the region with the lower keys
      * @throws InvalidRequestException if a region does not exist, or the two are not neighbors
-     * @throws RequestRejectedException if a replica does not respond, or the region with the higher
-     *     keys has too many keys with a TTL
+     * @throws RequestRejectedException if a replica does not respond
      */
     long mergeRegions(long regionId, long otherRegionId);
 

@@ -21,6 +21,7 @@ import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
@@ -153,6 +154,14 @@ public final class ApplyBatch implements AutoCloseable {
     /** Executes {@link RaftCommand.ChangeRange}, which must be the last entry of the batch. */
     void changeRange(RegionBounds next) {
         storage.advanceBounds(next);
+    }
+
+    /**
+     * Executes {@link RaftCommand.InheritDeadlineOffsets}, which must be the last entry of the
+     * batch.
+     */
+    void setDeadlineOffsets(DeadlineOffsets offsets) {
+        storage.setDeadlineOffsets(offsets);
     }
 
     /** Returns the executor for a batch whose only entry is a {@link RaftCommand.RangeChange}. */

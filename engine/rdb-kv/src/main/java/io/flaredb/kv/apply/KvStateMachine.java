@@ -219,7 +219,10 @@ public final class KvStateMachine {
                 return new ApplyResult.Blocked();
             }
             switch (command) {
-                case RaftCommand.Split split -> admin.split(split, index, batch::commit);
+                case RaftCommand.Split split -> {
+                    admin.split(split, index, batch::commit);
+                    leaseCounts.invalidate();
+                }
                 case RaftCommand.Merge(var step, var source) when step.commits() -> {
                     admin.beforeMerge(source.id());
                     batch.commit();
@@ -228,7 +231,6 @@ public final class KvStateMachine {
                 case RaftCommand.Merge _ -> batch.commit();
             }
         }
-        leaseCounts.invalidate();
         admin.onRangeChanged();
         return DONE;
     }
@@ -330,6 +332,12 @@ public final class KvStateMachine {
                         batch.commit();
                         leaseCounts.invalidate();
                         admin.onRangeChanged();
+                        results.add(DONE);
+                        return;
+                    }
+                    case RaftCommand.InheritDeadlineOffsets(var offsets) -> {
+                        batch.beginEntry(entry.index()).setDeadlineOffsets(offsets);
+                        batch.commit();
                         results.add(DONE);
                         return;
                     }

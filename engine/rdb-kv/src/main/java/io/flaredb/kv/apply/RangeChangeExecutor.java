@@ -5,7 +5,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.SessionStore;
 import io.flaredb.kv.transaction.TransactionTable;
@@ -13,10 +12,10 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
@@ -157,8 +156,8 @@ record RangeChangeExecutor(
         }
         batch.writeRegionState(sessions.mergeWith(expected.id()));
         new TransactionTable(storage, expected.id()).commits().forEach(transactions::addCommit);
-        rebaseDeadlines(
-                source.bounds().range(), source.regionTimeMillis(), target.regionTimeMillis());
+        batch.setDeadlineOffsets(
+                DeadlineOffsets.ofMerge(target, source, storage::hasExpiringEntries));
         if (observer != null && batch.applyState().isWatched()) {
             observer.beforeMerge(batch, expected.id());
         }
@@ -179,24 +178,5 @@ record RangeChangeExecutor(
                     MERGE_SOURCE_CONF_VERSION ->
                     0;
         };
-    }
-
-    /** Every key and lease keeps the time that it had left when the source froze. */
-    private void rebaseDeadlines(KeyRange range, long sourceMillis, long targetMillis) {
-        storage.deadlines(range)
-                .forEach(entry ->
-                        batch.setDeadline(
-                                entry.key(),
-                                ((KeyExpiry.Deadline) entry.expiry())
-                                        .rebased(sourceMillis, targetMillis)));
-        storage.forEachLease(
-                range,
-                entry -> {
-                    LeaseRecord lease = LeaseRecord.decode(entry.value());
-                    batch.putLease(
-                            entry.key(),
-                            lease.withDeadline(lease.deadline().rebased(sourceMillis, targetMillis))
-                                    .encode());
-                });
     }
 }

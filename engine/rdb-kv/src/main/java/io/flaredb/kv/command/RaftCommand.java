@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import java.util.List;
 
@@ -32,6 +33,7 @@ public sealed interface RaftCommand {
                     ExpireSessions _,
                     UpdateRegion _,
                     ChangeRange _,
+                    InheritDeadlineOffsets _,
                     ComputeHash _,
                     MarkWatched _,
                     RaiseVersionBase _,
@@ -65,6 +67,7 @@ public sealed interface RaftCommand {
                     ExpireSessions _,
                     UpdateRegion _,
                     ChangeRange _,
+                    InheritDeadlineOffsets _,
                     ComputeHash _,
                     MarkWatched _,
                     RaiseVersionBase _,
@@ -103,6 +106,7 @@ public sealed interface RaftCommand {
                     ExpireSessions _,
                     UpdateRegion _,
                     ChangeRange _,
+                    InheritDeadlineOffsets _,
                     ComputeHash _,
                     MarkWatched _,
                     RaiseVersionBase _,
@@ -126,6 +130,9 @@ public sealed interface RaftCommand {
      * leave the range stay in storage for their next owner.
      */
     record ChangeRange(RegionBounds bounds) implements RaftCommand {}
+
+    /** Gives a region the offsets of the parent whose keys it takes over in an unsafe recovery. */
+    record InheritDeadlineOffsets(DeadlineOffsets offsets) implements RaftCommand {}
 
     /** A split, or a step of a merge. It has no effect unless the region's state allows it. */
     sealed interface RangeChange extends RaftCommand {}

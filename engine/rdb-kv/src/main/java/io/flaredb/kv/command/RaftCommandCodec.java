@@ -3,6 +3,7 @@ package io.flaredb.kv.command;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
@@ -33,6 +34,7 @@ import java.util.function.Function;
  * mark watched      [u8 44]
  * split             [u8 90][u64 child ID][u16 key size][key][descriptor]
  * merge             [u8 91][u8 step][u64 source ID][u64 version][u64 conf_version]
+ * inherit offsets   [u8 92][see DeadlineOffsets]
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  *                   [u64 owner, or 0]
@@ -59,6 +61,7 @@ public final class RaftCommandCodec {
     private static final byte MARK_WATCHED = 44;
     private static final byte SPLIT = 90;
     private static final byte MERGE = 91;
+    private static final byte INHERIT_DEADLINE_OFFSETS = 92;
 
     /** The tag, the request ID and the time. */
     private static final int SESSION_HEADER_BYTES = 1 + 5 * Long.BYTES + Long.BYTES;
@@ -110,6 +113,7 @@ public final class RaftCommandCodec {
             case RaftCommand.RenewVersions(var keys) -> 1 + keysSize(keys);
             case RaftCommand.InEpoch(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
             case RaftCommand.ChangeRange(var bounds) -> 1 + bounds.encode().length;
+            case RaftCommand.InheritDeadlineOffsets(var offsets) -> 1 + offsets.encode().length;
             case RaftCommand.Stamped(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
             case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
         };
@@ -135,6 +139,8 @@ public final class RaftCommandCodec {
             case RaftCommand.InEpoch(long version, RaftCommand command) ->
                     put(out.put(IN_EPOCH).putLong(version), command);
             case RaftCommand.ChangeRange(var bounds) -> out.put(CHANGE_RANGE).put(bounds.encode());
+            case RaftCommand.InheritDeadlineOffsets(var offsets) ->
+                    out.put(INHERIT_DEADLINE_OFFSETS).put(offsets.encode());
             case RaftCommand.Stamped(long timeMillis, RaftCommand command) ->
                     put(out.put(STAMPED).putLong(timeMillis), command);
             case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
@@ -227,6 +233,8 @@ public final class RaftCommandCodec {
         byte tag = in.get();
         return switch (tag) {
             case UPDATE_REGION -> new RaftCommand.UpdateRegion(CommandCodec.getRest(in));
+            case INHERIT_DEADLINE_OFFSETS ->
+                    new RaftCommand.InheritDeadlineOffsets(DeadlineOffsets.decode(in));
             case CHANGE_RANGE -> new RaftCommand.ChangeRange(RegionBounds.decode(in));
             case COMPUTE_HASH -> new RaftCommand.ComputeHash(in.getLong());
             case IDEMPOTENT_WRITE ->

@@ -3,7 +3,9 @@ package io.flaredb.kv.lease;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
 
@@ -18,6 +20,8 @@ public final class LeaseCounts {
     private final Supplier<KeyRange> range;
 
     private final Map<String, Integer> byOwner = new HashMap<>(); // guarded by this
+    private final List<KeyRange> uncounted = new ArrayList<>(); // guarded by this
+    private KeyRange covered = KeyRange.ALL; // includes the uncounted ranges; guarded by this
     private int total; // guarded by this
     private long generation = -1; // of the data that was counted, or -1; guarded by this
 
@@ -50,17 +54,47 @@ public final class LeaseCounts {
         generation = -1;
     }
 
-    private void load() {
-        long current = storage.generation(region);
-        if (generation != current) {
-            byOwner.clear();
-            storage.forEachLease(
-                    range.get(),
-                    entry ->
-                            byOwner.merge(
-                                    LeaseRecord.decode(entry.value()).owner(), 1, Integer::sum));
-            total = byOwner.values().stream().mapToInt(Integer::intValue).sum();
-            generation = current;
+    /**
+     * Adds the counts of a frozen right neighbor just before a merge, which avoids counting all
+     * leases again.
+     */
+    public synchronized void absorb(LeaseCounts source) {
+        resetIfStale();
+        synchronized (source) {
+            source.resetIfStale();
+            source.byOwner.forEach((owner, count) -> byOwner.merge(owner, count, Integer::sum));
+            total += source.total;
+            uncounted.addAll(source.uncounted);
+            covered = new KeyRange(covered.startInclusive(), source.covered.endExclusive());
         }
+    }
+
+    private void resetIfStale() {
+        long current = storage.generation(region);
+        KeyRange currentRange = range.get();
+        if (generation != current || !covered.equals(currentRange)) {
+            generation = current;
+            covered = currentRange;
+            byOwner.clear();
+            total = 0;
+            uncounted.clear();
+            uncounted.add(currentRange);
+        }
+    }
+
+    private void load() {
+        resetIfStale();
+        long current = generation;
+        invalidate(); // in case a read fails
+        for (KeyRange part : uncounted) {
+            storage.forEachLease(
+                    part,
+                    entry -> {
+                        byOwner.merge(LeaseRecord.decode(entry.value()).owner(), 1, Integer::sum);
+                        total++;
+                    });
+        }
+        uncounted.clear();
+        generation = current;
     }
 }

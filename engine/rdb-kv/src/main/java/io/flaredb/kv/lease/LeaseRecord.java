@@ -15,6 +15,8 @@ import org.jspecify.annotations.Nullable;
  * [u64 TTL ms][u64 deadline in region time][u8 extensions][owner, UTF-8]
  * </pre>
  *
+ * <p>{@link io.flaredb.storage.cas.DeadlineConverter} relies on the position of the deadline.
+ *
  * @param extensions the number of grace periods since the grant or the last renewal
  * @param owner the name of the user that was granted the lease; empty if the caller was not a user
  */

@@ -10,6 +10,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.MergeSource;
+import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
@@ -22,7 +23,12 @@ import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryEntry;
+import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.engine.KvView;
+import io.flaredb.storage.engine.PinnedView;
+import io.flaredb.storage.engine.RangeScan;
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionBounds;
@@ -240,12 +246,104 @@ class RangeChangeExecutorTest extends StateMachineFixture {
         merge();
         var deadline = new KeyExpiry.Deadline(targetMillis + 2_000);
         assertThat(stored(X)).isEqualTo(new CasValue(1, X, deadline));
-        assertThat(engine.replicas().deadlines(KeyRange.ALL))
+        assertThat(engine.scanExpiries(KeyRange.ALL, 9, 999).entries())
                 .containsExactly(new ExpiryEntry(X, deadline));
         assertThat(engine.scanLeases(KeyRange.ALL, 9, 999).entries())
                 .map(lease -> LeaseRecord.decode(lease.value()).deadline())
                 .containsExactly(deadline);
         assertThat(left.leaseCounts().total()).isOne();
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {10, 9_000_000})
+    void mergeRewritesNoDeadline(long targetMillis) {
+        log(left, SPLIT);
+        putWithTtl(right, X, 50_000);
+        putWithTtl(left, A, targetMillis);
+        List<ExpiryUpdate> rewritten = new ArrayList<>();
+        left.addExpiryObserver(
+                new ExpiryObserver() {
+                    @Override
+                    public void onExpiryUpdates(List<ExpiryUpdate> updates) {
+                        rewritten.addAll(updates);
+                    }
+                });
+
+        merge();
+
+        assertThat(rewritten).isEmpty();
+        assertExpireAfter(left, targetMillis + 3_000, A, X);
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {10, 9_000_000})
+    void deadlinesOfAMergedRangeHoldThroughWritesARestartAndASplit(long targetMillis) {
+        Bytes added = Bytes.utf8("y");
+        log(left, SPLIT);
+        putWithTtl(right, X, 50_000);
+        putWithTtl(left, A, targetMillis);
+        merge();
+        write(left, new Command.CasPut(X, A, ExpiryChange.KEEP));
+        putWithTtl(left, added, targetMillis);
+        write(left, new Command.GrantLease(-1, 3_000, 1, 1, ""));
+        engine.replicas().flush();
+        reopen();
+        RegionId next = new RegionId(9);
+        log(newMachine(engine), new RaftCommand.Split(next, X, Bytes.EMPTY));
+
+        var deadline = new KeyExpiry.Deadline(targetMillis + 3_000);
+        try (PinnedView pinned = engine.pin()) {
+            for (KvView view : List.of(engine, pinned)) {
+                assertThat(view.getVersioned(X)).isEqualTo(new CasValue(2, A, deadline));
+                assertThat(view.getAllVersioned(List.of(A, X, added), 999).entries())
+                        .isEqualTo(
+                                view.scanVersioned(new RangeScan(KeyRange.ALL, 9, 999)).entries())
+                        .allMatch(entry -> deadline.equals(entry.expiry()));
+            }
+        }
+        var child = new KvStateMachine(engine.replicas(), next, RegionBounds.NONE, null);
+        Bytes lease = engine.scanLeases(KeyRange.ALL, 1, 999).entries().getFirst().key();
+        var expireLease =
+                new RaftCommand.Write(new Command.ExpireLeases(List.of(lease), Outage.NONE));
+        log(child, new RaftCommand.Stamped(deadline.regionTimeMillis(), expireLease));
+        assertThat(LeaseRecord.decode(Objects.requireNonNull(engine.getLease(lease))).deadline())
+                .isEqualTo(deadline);
+        assertExpireAfter(child, deadline.regionTimeMillis(), X, added);
+        log(child, expireLease);
+        assertThat(engine.getLease(lease)).isNull();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void mergeDoesNotCountLeasesAgain(boolean targetRestarted) {
+        log(left, SPLIT);
+        write(left, new Command.GrantLease(1, 3_000, 9, 9, ""));
+        write(right, new Command.GrantLease(-1, 3_000, 9, 9, ""));
+        try (StorageBatch batch = engine.replicas().newBatch(CHILD)) {
+            batch.putLease(X, Bytes.EMPTY); // counting would fail to decode it
+            batch.commit();
+        }
+        KvStateMachine target = targetRestarted ? newMachine(engine) : left;
+        step(target, Step.PREPARE);
+        step(right, Step.FREEZE);
+
+        target.leaseCounts().absorb(right.leaseCounts());
+        step(target, Step.COMMIT);
+
+        assertThat(target.leaseCounts().total()).isEqualTo(2);
+    }
+
+    private void putWithTtl(KvStateMachine machine, Bytes key, long nowMillis) {
+        var put = new Command.CasPut(key, key, new ExpiryChange.After(3_000));
+        log(machine, new RaftCommand.Stamped(nowMillis, new RaftCommand.Write(put)));
+    }
+
+    private void assertExpireAfter(KvStateMachine machine, long deadlineMillis, Bytes... keys) {
+        RaftCommand expire = new RaftCommand.Expire(List.of(keys));
+        log(machine, new RaftCommand.Stamped(deadlineMillis, expire));
+        assertThat(keys).allMatch(key -> engine.getVersioned(key) != null);
+        log(machine, new RaftCommand.Stamped(deadlineMillis + 1, expire));
+        assertThat(keys).allMatch(key -> engine.getVersioned(key) == null);
     }
 
     @Test

@@ -13,6 +13,7 @@ import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariables;
 import io.flaredb.storage.snapshot.SnapshotFiles;
@@ -143,7 +144,8 @@ final class SnapshotReceiver extends SnapshotCopier
                 RegionVariables.ofCodes(header.getVariablesMap()),
                 header.getBounds().isEmpty()
                         ? RegionBounds.NONE
-                        : RegionBounds.decode(header.getBounds().asReadOnlyByteBuffer()));
+                        : RegionBounds.decode(header.getBounds().asReadOnlyByteBuffer()),
+                DeadlineOffsets.decode(header.getDeadlineOffsets().asReadOnlyByteBuffer()));
     }
 
     private void cancelCall(String reason, @Nullable Throwable cause) {

@@ -207,6 +207,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                             .setHighestVersion(state.highestVersion())
                             .setVersionBase(state.versionBase())
                             .putAllVariables(state.variables().byCode())
+                            .setDeadlineOffsets(
+                                    ByteString.copyFrom(state.deadlineOffsets().encode()))
                             .setBounds(ByteString.copyFrom(state.bounds().encode()))
                             .setSizeBytes(totalBytes - historyBytes)
                             .setHistoryBytes(historyBytes)

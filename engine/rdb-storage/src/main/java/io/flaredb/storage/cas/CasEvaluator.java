@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.meta.RegionVariables;
@@ -63,6 +64,8 @@ public final class CasEvaluator {
     }
 
     private final CommittedState committed;
+    private final DeadlineConverter toRegionTime;
+    private final DeadlineConverter toStored;
     private final KeyRangeSet deletedRanges = new KeyRangeSet();
 
     /** Overrides {@link #deletedRanges}. A null value marks a deleted key. */
@@ -85,6 +88,8 @@ public final class CasEvaluator {
     /** Starts a batch from the region's committed version counters. */
     public CasEvaluator(CommittedState committed, ApplyState state) {
         this.committed = committed;
+        this.toRegionTime = DeadlineConverter.toRegionTime(state.deadlineOffsets());
+        this.toStored = DeadlineConverter.toStored(state.deadlineOffsets());
         this.versionFloor = state.versionFloor();
         this.highestVersion = state.highestVersion();
         this.versionBase = state.versionBase();
@@ -266,15 +271,6 @@ public final class CasEvaluator {
         raiseVersionBase(other.versionBase());
     }
 
-    /** Replaces the deadline of a key if it exists, and keeps its version. */
-    public void setDeadline(Bytes key, KeyExpiry.Deadline deadline) {
-        CasValue current = get(key);
-        if (current != null) {
-            updateIndex(key, CasHeader.of(current), deadline);
-            written.put(key, new CasValue(current.version(), current.value(), deadline));
-        }
-    }
-
     /** Raises a region variable. A value below the current one has no effect. */
     public void raise(RegionVariable variable, long value) {
         variables = variables.raise(variable, value);
@@ -291,9 +287,15 @@ public final class CasEvaluator {
     }
 
     /** Returns the region's apply state after the writes so far. */
-    public ApplyState applyState(long appliedIndex, RegionBounds bounds) {
+    public ApplyState applyState(long appliedIndex, RegionBounds bounds, DeadlineOffsets offsets) {
         return new ApplyState(
-                appliedIndex, versionFloor, highestVersion, versionBase, variables, bounds);
+                appliedIndex,
+                versionFloor,
+                highestVersion,
+                versionBase,
+                variables,
+                bounds,
+                offsets);
     }
 
     /** Adds the net effect of the batch to {@code writes}. */
@@ -303,7 +305,7 @@ public final class CasEvaluator {
             writes.add(new RangeDeletion(ColumnFamily.CAS, range));
             writes.add(new RangeDeletion(ColumnFamily.LARGE_CAS, range));
         }
-        written.forEach((key, record) -> addRecord(writes, key, record));
+        written.forEach((key, record) -> addRecord(writes, key, toStored.value(key, record)));
     }
 
     private void addRecord(WriteSet writes, Bytes key, @Nullable CasValue record) {
@@ -333,7 +335,10 @@ public final class CasEvaluator {
                                 new Mutation(
                                         ColumnFamily.EXPIRY,
                                         key,
-                                        after == null ? null : CasRecord.encodeIndexEntry(after)));
+                                        after == null
+                                                ? null
+                                                : CasRecord.encodeIndexEntry(
+                                                        toStored.expiry(key, after))));
                 case ExpiryUpdate.RangeDeleted(KeyRange range) ->
                         writes.add(new RangeDeletion(ColumnFamily.EXPIRY, range));
             }
@@ -391,7 +396,7 @@ public final class CasEvaluator {
         if (uncommitted != null) {
             return CasHeader.of(uncommitted);
         }
-        return isDeleted(key) ? CasHeader.ABSENT : committed.header(key);
+        return isDeleted(key) ? CasHeader.ABSENT : toRegionTime.header(key, committed.header(key));
     }
 
     private CasOutcome conflict(Bytes key, CasHeader header) {
@@ -415,7 +420,7 @@ public final class CasEvaluator {
         CasValue current = written.get(key);
         if (current == null && !isDeleted(key)) {
             if (lastReadKey == null || !lastReadKey.equals(key)) {
-                lastReadValue = committed.getVersioned(key);
+                lastReadValue = toRegionTime.value(key, committed.getVersioned(key));
                 lastReadKey = key;
             }
             current = lastReadValue;

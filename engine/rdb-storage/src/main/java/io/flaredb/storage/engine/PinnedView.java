@@ -10,6 +10,7 @@ import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.DeadlineConverter;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.util.List;
@@ -40,12 +41,14 @@ public final class PinnedView implements KvView, AutoCloseable {
     private final RocksHandle handle;
     private final RocksStore store;
     private final Snapshot snapshot;
+    private final DeadlineConverter toRegionTime;
     private final AtomicBoolean closed = new AtomicBoolean();
     private final AtomicInteger references; // each owner and each read
 
-    PinnedView(RocksHandle handle, RocksStore store) {
+    PinnedView(RocksHandle handle, RocksStore store, DeadlineConverter toRegionTime) {
         this.handle = handle;
         this.store = store;
+        this.toRegionTime = toRegionTime;
         this.snapshot = store.snapshot();
         this.references = new AtomicInteger(1);
     }
@@ -54,6 +57,7 @@ public final class PinnedView implements KvView, AutoCloseable {
     PinnedView(PinnedView shared) {
         this.handle = shared.handle;
         this.store = shared.store;
+        this.toRegionTime = shared.toRegionTime;
         this.snapshot = shared.snapshot;
         this.references = shared.references;
         references.incrementAndGet();
@@ -68,7 +72,7 @@ public final class PinnedView implements KvView, AutoCloseable {
     @Override
     public @Nullable CasValue getVersioned(Bytes key) {
         byte[] stored = stored(ColumnFamily.CAS, key);
-        return stored == null ? null : CasRecord.decode(key, stored);
+        return stored == null ? null : toRegionTime.value(key, CasRecord.decode(key, stored));
     }
 
     @Override
@@ -92,13 +96,18 @@ public final class PinnedView implements KvView, AutoCloseable {
     @Override
     public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
         return read(options ->
-                KvReader.getAll(
-                        source(options), ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry));
+                toRegionTime.page(
+                        KvReader.getAll(
+                                source(options),
+                                ColumnFamily.CAS,
+                                keys,
+                                maxBytes,
+                                KvReader::casEntry)));
     }
 
     @Override
     public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return scanFamily(ColumnFamily.CAS, scan, KvReader::casEntry);
+        return toRegionTime.page(scanFamily(ColumnFamily.CAS, scan, KvReader::casEntry));
     }
 
     @Override

@@ -14,8 +14,6 @@ import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.WriteFailedException;
-import io.flaredb.storage.cas.ExpiryEntry;
-import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine.BatchFiller;
 import io.flaredb.storage.meta.ApplyState;
@@ -41,7 +39,6 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -543,20 +540,10 @@ public final class ReplicaStorage {
         }
     }
 
-    /** Returns the CAS keys in a range that have a deadline. The stream reads them page by page. */
-    public Stream<ExpiryEntry> deadlines(KeyRange range) {
-        Function<Bytes, ScanPage<ExpiryEntry>> pageAt =
-                start ->
-                        engine.scanExpiries(
-                                new KeyRange(start, range.endExclusive()),
-                                SizeLimits.MAX_BATCH_ENTRIES,
-                                Integer.MAX_VALUE);
-        return Stream.iterate(
-                        Optional.of(pageAt.apply(range.startInclusive())),
-                        Optional::isPresent,
-                        page -> page.map(ScanPage::resumeKey).map(pageAt))
-                .flatMap(page -> page.orElseThrow().entries().stream())
-                .filter(entry -> entry.expiry() instanceof KeyExpiry.Deadline);
+    /** Returns whether a range contains a lease or a key that expires. */
+    public boolean hasExpiringEntries(KeyRange range) {
+        return !engine.scanLeases(range, 1, Integer.MAX_VALUE).entries().isEmpty()
+                || !engine.scanExpiries(range, 1, Integer.MAX_VALUE).entries().isEmpty();
     }
 
     /**

@@ -15,10 +15,12 @@ import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.DeadlineConverter;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.RegionVariable;
@@ -59,6 +61,7 @@ public final class StorageBatch implements AutoCloseable {
     private Map<RegionId, ApplyState> neighbors = Map.of();
     private long appliedIndex;
     private RegionBounds bounds;
+    private DeadlineOffsets deadlineOffsets;
     private boolean finished;
 
     /**
@@ -71,6 +74,7 @@ public final class StorageBatch implements AutoCloseable {
         this.committedState = engine.applyState(region);
         this.appliedIndex = committedState.appliedIndex();
         this.bounds = committedState.bounds();
+        this.deadlineOffsets = committedState.deadlineOffsets();
         this.cas = new CasEvaluator(engine.reader(), committedState);
         this.extensions = ExtensionBatch.over(engine.extensions());
     }
@@ -121,10 +125,12 @@ public final class StorageBatch implements AutoCloseable {
         cas.inheritVersions(other);
     }
 
-    /** Replaces the deadline of an existing CAS key, and keeps its version. */
-    public void setDeadline(Bytes key, KeyExpiry.Deadline deadline) {
-        checkKey(key);
-        cas.setDeadline(key, deadline);
+    /**
+     * Sets the offsets of later batches. The reads and writes of this batch use the previous ones.
+     */
+    public void setDeadlineOffsets(DeadlineOffsets next) {
+        checkOpen();
+        deadlineOffsets = next;
     }
 
     /** See {@link CasEvaluator#limitConflictValues}. */
@@ -229,13 +235,25 @@ public final class StorageBatch implements AutoCloseable {
      */
     public @Nullable Bytes getLease(Bytes leaseId) {
         checkKey(leaseId);
-        return leases.containsKey(leaseId) ? leases.get(leaseId) : engine.getLease(leaseId);
+        Bytes stored =
+                leases.containsKey(leaseId)
+                        ? leases.get(leaseId)
+                        : engine.reader().getLease(leaseId);
+        return stored == null
+                ? null
+                : DeadlineConverter.toRegionTime(committedState.deadlineOffsets())
+                        .lease(leaseId, stored);
     }
 
-    /** Writes a lease. The engine does not interpret {@code stored}. */
+    /**
+     * Writes a lease. The engine interprets only its deadline; see {@link DeadlineConverter#lease}.
+     */
     public void putLease(Bytes leaseId, Bytes stored) {
         checkEntry(leaseId, stored);
-        leases.put(leaseId, stored);
+        leases.put(
+                leaseId,
+                DeadlineConverter.toStored(committedState.deadlineOffsets())
+                        .lease(leaseId, stored));
     }
 
     /** Deletes a lease if it exists. The keys that are attached to it are not deleted. */
@@ -318,7 +336,7 @@ public final class StorageBatch implements AutoCloseable {
 
     /** Returns the region's apply state, including the changes of this batch. */
     public ApplyState applyState() {
-        return cas.applyState(appliedIndex, bounds);
+        return cas.applyState(appliedIndex, bounds, deadlineOffsets);
     }
 
     /**

@@ -24,6 +24,7 @@ import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.DeadlineConverter;
 import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
@@ -316,7 +317,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
 
     /** Drains the write buffer and pins the current data. The caller must close the view. */
     public PinnedView pin() {
-        return rocks.use(store -> new PinnedView(rocks, store));
+        return rocks.use(store -> new PinnedView(rocks, store, toRegionTime()));
     }
 
     /** Returns the value of a raw key, or null if the key is absent. */
@@ -328,7 +329,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
     /** Returns the version and value of a CAS key, or null if the key is absent. */
     @Override
     public @Nullable CasValue getVersioned(Bytes key) {
-        return reader.getVersioned(key);
+        return toRegionTime().value(key, reader.getVersioned(key));
     }
 
     /**
@@ -342,7 +343,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
 
     /** Reads a CAS key without RocksDB, like {@link #getFromMemory}. */
     public @Nullable CasValue getVersionedFromMemory(Bytes key) {
-        return reader.getVersionedFromMemory(key);
+        return toRegionTime().value(key, reader.getVersionedFromMemory(key));
     }
 
     /**
@@ -359,7 +360,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
     /** Reads CAS keys like {@link #getAll}. A version counts as 8 bytes. */
     @Override
     public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
-        return reader.getAllVersioned(keys, maxBytes);
+        return toRegionTime().page(reader.getAllVersioned(keys, maxBytes));
     }
 
     /**
@@ -379,7 +380,7 @@ public final class StorageEngine implements KvView, AutoCloseable {
     /** Reads one page of CAS entries like {@link #scan(RangeScan)}. */
     @Override
     public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return reader.scanVersioned(scan);
+        return toRegionTime().page(reader.scanVersioned(scan));
     }
 
     /**
@@ -402,12 +403,17 @@ public final class StorageEngine implements KvView, AutoCloseable {
         return reader.scan(
                 ColumnFamily.EXPIRY,
                 new RangeScan(range, limit, maxBytes),
-                CasRecord::decodeIndexEntry);
+                (key, stored) ->
+                        toRegionTime().indexEntry(CasRecord.decodeIndexEntry(key, stored)));
     }
 
     /** Returns the version and expiry of a CAS key, or {@link CasHeader#ABSENT}. */
     public CasHeader getHeader(Bytes key) {
-        return reader.header(key);
+        return toRegionTime().header(key, reader.header(key));
+    }
+
+    private DeadlineConverter toRegionTime() {
+        return DeadlineConverter.toRegionTime(state.deadlineOffsets());
     }
 
     @Override
@@ -422,13 +428,16 @@ public final class StorageEngine implements KvView, AutoCloseable {
 
     /** Returns the stored form of a lease, or null if there is none. */
     public @Nullable Bytes getLease(Bytes leaseId) {
-        return reader.getLease(leaseId);
+        Bytes stored = reader.getLease(leaseId);
+        return stored == null ? null : toRegionTime().lease(leaseId, stored);
     }
 
     /** Reads one page of leases, keyed by their IDs, like {@link #scan(RangeScan)}. */
     public ScanPage<RawEntry> scanLeases(KeyRange range, int limit, long maxBytes) {
         return reader.scan(
-                ColumnFamily.LEASES, new RangeScan(range, limit, maxBytes), KvReader::rawEntry);
+                ColumnFamily.LEASES,
+                new RangeScan(range, limit, maxBytes),
+                (id, stored) -> new RawEntry(id, toRegionTime().lease(id, Bytes.wrap(stored))));
     }
 
     /**

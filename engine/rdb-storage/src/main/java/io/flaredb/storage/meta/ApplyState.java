@@ -21,18 +21,33 @@ public record ApplyState(
         long highestVersion,
         long versionBase,
         RegionVariables variables,
-        RegionBounds bounds) {
+        RegionBounds bounds,
+        DeadlineOffsets deadlineOffsets) {
     /** The state of a region that has applied nothing. */
     public static final ApplyState NONE =
-            new ApplyState(0, 0, 0, 0, RegionVariables.NONE, RegionBounds.NONE);
+            new ApplyState(
+                    0, 0, 0, 0, RegionVariables.NONE, RegionBounds.NONE, DeadlineOffsets.NONE);
 
     public ApplyState withAppliedIndex(long index) {
-        return new ApplyState(index, versionFloor, highestVersion, versionBase, variables, bounds);
+        return new ApplyState(
+                index,
+                versionFloor,
+                highestVersion,
+                versionBase,
+                variables,
+                bounds,
+                deadlineOffsets);
     }
 
     public ApplyState withBounds(RegionBounds next) {
         return new ApplyState(
-                appliedIndex, versionFloor, highestVersion, versionBase, variables, next);
+                appliedIndex,
+                versionFloor,
+                highestVersion,
+                versionBase,
+                variables,
+                next,
+                deadlineOffsets);
     }
 
     /**
@@ -63,7 +78,8 @@ public record ApplyState(
                 highestVersion,
                 versionBase,
                 variables.with(RegionVariable.MERGE_PHASE, phase.ordinal()),
-                bounds);
+                bounds,
+                deadlineOffsets);
     }
 
     /** See {@link RegionVariable#HISTORY_OFFSET}. */

@@ -18,6 +18,7 @@ public final class MetadataCache {
     private final Map<RegionId, byte[]> descriptors = new ConcurrentHashMap<>();
     private final Map<RegionId, ApplyState> applyStates = new ConcurrentHashMap<>();
     private volatile @Nullable StoreIdentity identity;
+    private volatile DeadlineOffsets deadlineOffsets = DeadlineOffsets.NONE;
 
     /** Loads the stored metadata, at startup and after a write with an unknown outcome. */
     public void load(RocksStore database) {
@@ -26,6 +27,7 @@ public final class MetadataCache {
         descriptors.putAll(stored.descriptors());
         applyStates.keySet().retainAll(stored.applyStates().keySet());
         applyStates.putAll(stored.applyStates());
+        combineDeadlineOffsets();
         byte[] identityBytes = database.get(ColumnFamily.RAFT_STATE, StateKey.IDENTITY.encode());
         identity = identityBytes == null ? null : StateValue.toIdentity(identityBytes);
     }
@@ -43,7 +45,21 @@ public final class MetadataCache {
     }
 
     public void applyState(RegionId region, ApplyState written) {
-        applyStates.put(region, written);
+        ApplyState before = applyStates.put(region, written);
+        if (before == null
+                || !before.bounds().equals(written.bounds())
+                || !before.deadlineOffsets().equals(written.deadlineOffsets())) {
+            combineDeadlineOffsets();
+        }
+    }
+
+    /** Returns the deadline offsets of all regions. */
+    public DeadlineOffsets deadlineOffsets() {
+        return deadlineOffsets;
+    }
+
+    private synchronized void combineDeadlineOffsets() {
+        deadlineOffsets = DeadlineOffsets.ofStore(applyStates.values());
     }
 
     /** Returns a copy of all region descriptors. */
@@ -60,5 +76,6 @@ public final class MetadataCache {
     public void remove(RegionId region) {
         descriptors.remove(region);
         applyStates.remove(region);
+        combineDeadlineOffsets();
     }
 }

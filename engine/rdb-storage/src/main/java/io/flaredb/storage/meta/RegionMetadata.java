@@ -61,7 +61,8 @@ public record RegionMetadata(
                 readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)),
                 readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)),
                 new RegionVariables(variables),
-                readBounds(store, options, region));
+                readBounds(store, options, region),
+                readDeadlineOffsets(store, options, region));
     }
 
     /** Reads a region's applied index, which is 0 if it has applied nothing. */
@@ -80,6 +81,20 @@ public record RegionMetadata(
                     : RegionBounds.decode(ByteBuffer.wrap(stored));
         } catch (IllegalArgumentException e) {
             throw new DataCorruptionException("the range of region " + region + " is corrupt", e);
+        }
+    }
+
+    private static DeadlineOffsets readDeadlineOffsets(
+            RocksStore store, ReadOptions options, RegionId region) {
+        byte[] key = new StateKey(region, StateKey.Kind.DEADLINE_OFFSETS).encode();
+        byte[] stored = store.get(ColumnFamily.RAFT_STATE, options, key);
+        try {
+            return stored == null
+                    ? DeadlineOffsets.NONE
+                    : DeadlineOffsets.decode(ByteBuffer.wrap(stored));
+        } catch (IllegalArgumentException e) {
+            throw new DataCorruptionException(
+                    "the deadline offsets of region " + region + " are corrupt", e);
         }
     }
 
@@ -106,6 +121,10 @@ public record RegionMetadata(
         if (!to.bounds().equals(from.bounds())) {
             Bytes key = Bytes.wrap(new StateKey(region, StateKey.Kind.BOUNDS).encode());
             writes.add(new Mutation(ColumnFamily.RAFT_STATE, key, to.bounds().encode()));
+        }
+        if (!to.deadlineOffsets().equals(from.deadlineOffsets())) {
+            Bytes key = Bytes.wrap(new StateKey(region, StateKey.Kind.DEADLINE_OFFSETS).encode());
+            writes.add(new Mutation(ColumnFamily.RAFT_STATE, key, to.deadlineOffsets().encode()));
         }
         if (!to.variables().equals(from.variables())) {
             for (RegionVariable variable : RegionVariable.values()) {

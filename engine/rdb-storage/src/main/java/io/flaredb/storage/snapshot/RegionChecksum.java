@@ -66,6 +66,12 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             }
             ApplyState state = RegionMetadata.readApplyState(store, options, region);
             hasher.add(state.bounds().encode());
+            state.deadlineOffsets()
+                    .byStartKey()
+                    .forEach((start, millis) -> {
+                        hasher.add(start.unsafeArray());
+                        hasher.add(StateValue.ofU64(millis));
+                    });
             hasher.add(StateValue.ofU64(state.versionFloor()));
             hasher.add(StateValue.ofU64(state.highestVersion()));
             hasher.add(StateValue.ofU64(state.versionBase()));

@@ -97,7 +97,7 @@ public final class RangeChangeCoordinator {
      * @throws RegionException if the caller should retry
      * @throws IllegalArgumentException if the regions are not neighbors
      * @throws ChangeRejectedException if they are on different stores, a replica does not respond,
-     *     or the source has too many keys with a TTL
+     *     or the merge would end leases
      * @throws ChangeFailedException if the outcome is unknown
      */
     public CompletableFuture<Region> merge(RegionPeer target, long sourceRegionId) {

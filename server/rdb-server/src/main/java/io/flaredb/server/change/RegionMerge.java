@@ -14,12 +14,9 @@ import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.cas.CasValue;
-import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
-import java.util.Iterator;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
@@ -33,18 +30,13 @@ final class RegionMerge extends RangeProcedure<Region> {
     /** The limit on each of the two waits during which the source may be frozen. */
     private static final Duration FROZEN_TIMEOUT = Duration.ofSeconds(2);
 
-    // One apply batch rewrites the source's keys that have a TTL.
-    private static final int MAX_TTL_KEYS = 100_000;
-
-    private static final long MAX_TTL_BYTES = 16L << 20;
-
     private enum State {
         READING_SOURCE,
-        CHECKING_CONTENT,
+        CHECKING_LEASES,
         FLUSHING,
         PREPARING,
         FREEZING_SOURCE,
-        RECHECKING_CONTENT,
+        RECHECKING_LEASES,
         FLUSHING_FROZEN,
         COMMITTING
     }
@@ -83,7 +75,7 @@ final class RegionMerge extends RangeProcedure<Region> {
     private void check(RegionPeer source) {
         right = source.descriptor();
         checkNeighbors(source);
-        enter(State.CHECKING_CONTENT, loop.offload(() -> checkContent(source)), _ -> flush(source));
+        enter(State.CHECKING_LEASES, loop.offload(() -> checkLeases(source)), _ -> flush(source));
     }
 
     /** Finds a failed replica, and does most of the flushing, while the source still serves. */
@@ -118,8 +110,8 @@ final class RegionMerge extends RangeProcedure<Region> {
         var flushed =
                 CompletableFuture.allOf(flusher.flushAll(descriptor), flusher.flushAll(right));
         enter(
-                State.RECHECKING_CONTENT,
-                loop.offload(() -> checkContent(source)),
+                State.RECHECKING_LEASES,
+                loop.offload(() -> checkLeases(source)),
                 _ -> awaitReplicas(State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
     }
 
@@ -175,21 +167,7 @@ final class RegionMerge extends RangeProcedure<Region> {
                 null);
     }
 
-    private void checkContent(RegionPeer source) {
-        int keys = 0;
-        long bytes = 0;
-        for (Iterator<ExpiryEntry> all = engine.replicas().deadlines(source.range()).iterator();
-                all.hasNext(); ) {
-            Bytes key = all.next().key();
-            CasValue record = engine.getVersioned(key);
-            bytes += key.size() + (record == null ? 0 : record.value().size());
-            if (++keys > MAX_TTL_KEYS || bytes > MAX_TTL_BYTES) {
-                throw new ChangeRejectedException(
-                        "region %s has too many keys with a TTL to be merged; the maximum is %d keys and %d MiB"
-                                .formatted(source.id(), MAX_TTL_KEYS, MAX_TTL_BYTES >> 20),
-                        null);
-            }
-        }
+    private void checkLeases(RegionPeer source) {
         // A lease below the merged region's version base could not be renewed.
         int order =
                 Long.compareUnsigned(

@@ -234,6 +234,7 @@ public final class RegionRecoverer {
                     RaftCommand.MarkWatched _,
                     RaftCommand.UpdateRegion _,
                     RaftCommand.ChangeRange _,
+                    RaftCommand.InheritDeadlineOffsets _,
                     RaftCommand.RangeChange _,
                     RaftCommand.ComputeHash _ ->
                     Stream.empty();
@@ -298,11 +299,12 @@ public final class RegionRecoverer {
                 commands.add(release(merge.source()));
             }
         });
-        long parentMillis =
-                engine.applyState(new RegionId(recovery.getParentRegionId())).regionTimeMillis();
+        ApplyState parent = engine.applyState(new RegionId(recovery.getParentRegionId()));
+        long parentMillis = parent.regionTimeMillis();
         if (applied.appliedIndex() == 0
                 && parentMillis > 0) { // the inherited deadlines refer to that time
             commands.add(new RaftCommand.Stamped(parentMillis, new RaftCommand.Tick()));
+            commands.add(new RaftCommand.InheritDeadlineOffsets(parent.deadlineOffsets()));
         }
         return commands;
     }

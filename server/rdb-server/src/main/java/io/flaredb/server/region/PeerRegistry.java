@@ -305,6 +305,7 @@ public final class PeerRegistry {
         public void beforeMerge(RegionId sourceId) {
             RegionPeer source = Objects.requireNonNull(peers.get(sourceId));
             replica.pins().merge(replica.range(), source.pins(), source.range());
+            replica.stateMachine().leaseCounts().absorb(source.stateMachine().leaseCounts());
             replica.clock()
                     .recordOutageSince(
                             replica.clock()

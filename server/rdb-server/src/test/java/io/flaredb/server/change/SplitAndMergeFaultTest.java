@@ -26,7 +26,10 @@ import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.meta.MergePhase;
+import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -357,6 +360,38 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         recoverOnThirdStore(
                 planOf(leader(child).descriptor()).setParentRegionId(LEFT),
                 planOf(leader(LEFT).descriptor()));
+    }
+
+    @Test
+    void deadlineOfAMergedRangeHoldsThroughASnapshotAndAnUnsafeRecovery() {
+        Bytes key = Bytes.utf8("ttl");
+        long ttlMillis = Duration.ofHours(1).toMillis();
+        long source = split();
+        assertConverges(LEFT, source);
+        lead(LEFT, 1);
+        RegionPeer target = leader(LEFT);
+        target.clock().resetTo(10 * ttlMillis);
+        target.propose(new RaftCommand.Tick()).join();
+        var put =
+                new RaftCommand.Write(
+                        new Command.CasPut(key, key, new ExpiryChange.After(ttlMillis)));
+        onLeader(source, leader -> leader.propose(put).join());
+        MergeSource attempt = freeze(source);
+        stop(3);
+        commit(attempt);
+        CasValue merged = Objects.requireNonNull(stores.node(1).engine().getVersioned(key));
+        compactLogs();
+        start(3);
+        assertConverges(LEFT);
+        assertThat(stores.node(3).engine().getVersioned(key)).isEqualTo(merged);
+
+        stop(3);
+        long child = split();
+        recoverOnThirdStore(
+                planOf(leader(child).descriptor()).setParentRegionId(LEFT),
+                planOf(leader(LEFT).descriptor()));
+
+        assertThat(stores.node(3).engine().getVersioned(key)).isEqualTo(merged);
     }
 
     @Test

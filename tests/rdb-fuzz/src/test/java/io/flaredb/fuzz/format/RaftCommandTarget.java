@@ -21,12 +21,15 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.DeadlineOffsets;
 import io.flaredb.storage.meta.RegionBounds;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -95,6 +98,9 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.UpdateRegion(value));
         commands.add(new RaftCommand.InEpoch(1, writes.getFirst()));
         commands.add(new RaftCommand.ChangeRange(new RegionBounds(2, KeyRange.ALL)));
+        commands.add(
+                new RaftCommand.InheritDeadlineOffsets(
+                        new DeadlineOffsets(new TreeMap<>(Map.of(Bytes.utf8("m"), -5L)))));
         commands.add(new RaftCommand.ComputeHash(6));
         commands.add(new RaftCommand.Merge(RaftCommand.Merge.Step.ABORT, MergeSource.NONE));
         commands.add(new RaftCommand.RaiseVersionBase(7));

@@ -11,6 +11,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.snapshot.RegionChecksum;
@@ -91,7 +92,11 @@ record Convergence(SimulatedCluster cluster) {
         if (transactions.hasLocks() || !transactions.commits().isEmpty()) {
             return "has an unfinished transaction";
         }
-        return engineOf(replica).replicas().deadlines(replica.range()).findAny().isPresent()
+        return engineOf(replica)
+                        .scanExpiries(replica.range(), Integer.MAX_VALUE, Integer.MAX_VALUE)
+                        .entries()
+                        .stream()
+                        .anyMatch(entry -> entry.expiry() instanceof KeyExpiry.Deadline)
                 ? "has a key with a TTL"
                 : null;
     }

@@ -1,0 +1,102 @@
+package io.flaredb.storage.cas;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.BatchPage;
+import io.flaredb.storage.ScanPage;
+import io.flaredb.storage.meta.DeadlineOffsets;
+import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Converts the deadlines in entries between their stored form and region time; see {@link
+ * DeadlineOffsets}. Immutable.
+ */
+public final class DeadlineConverter {
+    private static final int LEASE_DEADLINE_POSITION = Long.BYTES;
+
+    private final DeadlineOffsets offsets;
+    private final int sign;
+
+    private DeadlineConverter(DeadlineOffsets offsets, int sign) {
+        this.offsets = offsets;
+        this.sign = sign;
+    }
+
+    public static DeadlineConverter toRegionTime(DeadlineOffsets offsets) {
+        return new DeadlineConverter(offsets, -1);
+    }
+
+    public static DeadlineConverter toStored(DeadlineOffsets offsets) {
+        return new DeadlineConverter(offsets, 1);
+    }
+
+    /** Saturates. Only a deadline that has passed can fall below 0. */
+    private long shift(Bytes key, long millis) {
+        return Math.max(
+                0, millis + Math.min(sign * offsets.millisAt(key), Long.MAX_VALUE - millis));
+    }
+
+    public KeyExpiry expiry(Bytes key, KeyExpiry expiry) {
+        return !offsets.isEmpty() && expiry instanceof KeyExpiry.Deadline(long millis)
+                ? new KeyExpiry.Deadline(shift(key, millis))
+                : expiry;
+    }
+
+    public CasHeader header(Bytes key, CasHeader header) {
+        KeyExpiry expiry = header.expiry();
+        return expiry == null
+                ? header
+                : new CasHeader(header.version(), expiry(key, expiry), header.largeValueBytes());
+    }
+
+    public @Nullable CasValue value(Bytes key, @Nullable CasValue value) {
+        if (value == null) {
+            return null;
+        }
+        KeyExpiry expiry = value.expiry();
+        return expiry == null
+                ? value
+                : new CasValue(value.version(), value.value(), expiry(key, expiry));
+    }
+
+    public ExpiryEntry indexEntry(ExpiryEntry entry) {
+        return new ExpiryEntry(entry.key(), expiry(entry.key(), entry.expiry()));
+    }
+
+    public BatchPage<CasEntry> page(BatchPage<CasEntry> page) {
+        return offsets.isEmpty()
+                ? page
+                : new BatchPage<>(
+                        page.entries().stream().map(this::entry).toList(), page.keysDone());
+    }
+
+    public ScanPage<CasEntry> page(ScanPage<CasEntry> page) {
+        return offsets.isEmpty()
+                ? page
+                : new ScanPage<>(
+                        page.entries().stream().map(this::entry).toList(), page.resumeKey());
+    }
+
+    private CasEntry entry(CasEntry entry) {
+        KeyExpiry expiry = entry.expiry();
+        return expiry == null
+                ? entry
+                : new CasEntry(
+                        entry.key(), entry.version(), entry.value(), expiry(entry.key(), expiry));
+    }
+
+    /**
+     * Converts an encoded lease, whose second u64 is its deadline. A corrupt one is left for its
+     * decoder to report.
+     */
+    public Bytes lease(Bytes leaseId, Bytes lease) {
+        if (offsets.isEmpty() || lease.size() < LEASE_DEADLINE_POSITION + Long.BYTES) {
+            return lease;
+        }
+        ByteBuffer copy = ByteBuffer.wrap(lease.unsafeArray().clone());
+        long millis = copy.getLong(LEASE_DEADLINE_POSITION);
+        return millis < 0
+                ? lease
+                : Bytes.wrap(copy.putLong(LEASE_DEADLINE_POSITION, shift(leaseId, millis)).array());
+    }
+}
