@@ -1,6 +1,7 @@
 package io.flaredb.it.torture.transaction;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
@@ -11,6 +12,7 @@ import io.flaredb.it.torture.workload.KeyPool;
 import io.flaredb.it.torture.workload.OperationExecutor;
 import io.flaredb.it.torture.workload.OperationExecutor.Result;
 import io.flaredb.it.torture.workload.OperationStats.Kind;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
@@ -68,7 +70,9 @@ final class BankWorkload {
 
     /** Returns whether a snapshot could be read. */
     boolean audit(FlareDb db) {
-        return executor.attempt(Kind.BANK_AUDIT, () -> ShortSnapshot.read(db, this::checkTotal))
+        KeyRange range = new KeyRange(Collections.min(accounts), Collections.max(accounts).next());
+        return executor.attempt(
+                        Kind.BANK_AUDIT, () -> ShortSnapshot.read(db, range, this::checkTotal))
                 instanceof Result.Completed;
     }
 

@@ -1,6 +1,7 @@
 package io.flaredb.it.torture.transaction;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
@@ -165,7 +166,7 @@ final class ListAppendWorkload {
                     }
                 };
         attempt.finishWithTimestamp(
-                executor.attempt(attempt.kind, () -> ShortSnapshot.read(db, reads)));
+                executor.attempt(attempt.kind, () -> ShortSnapshot.read(db, KeyRange.ALL, reads)));
     }
 
     /**

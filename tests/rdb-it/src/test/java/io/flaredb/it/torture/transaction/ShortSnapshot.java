@@ -1,5 +1,6 @@
 package io.flaredb.it.torture.transaction;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.snapshot.Snapshot;
@@ -18,8 +19,8 @@ final class ShortSnapshot {
      *
      * @throws UnavailableException also if a fault has destroyed or outlasted the snapshot
      */
-    static long read(FlareDb db, Consumer<Snapshot> reads) {
-        try (Snapshot snapshot = db.snapshot(LIFETIME)) {
+    static long read(FlareDb db, KeyRange range, Consumer<Snapshot> reads) {
+        try (Snapshot snapshot = db.snapshot(range, LIFETIME)) {
             reads.accept(snapshot);
             return snapshot.timestamp();
         } catch (SnapshotLostException e) {
