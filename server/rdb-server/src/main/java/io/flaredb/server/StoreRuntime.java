@@ -2,10 +2,13 @@ package io.flaredb.server;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.change.ConfChangeCoordinator;
@@ -41,6 +44,7 @@ import io.flaredb.server.stall.StallDetector;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
+import io.micrometer.core.instrument.Counter;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -106,6 +110,7 @@ record StoreRuntime(
                         self.storeId(),
                         host,
                         historyRetention,
+                        newSessionCache(options.environment().newMetricGroup()),
                         options.environment().clock(),
                         leases::onRegionChanged,
                         onFatal);
@@ -183,6 +188,20 @@ record StoreRuntime(
                         deadlineSources(engine),
                         options.environment().newMetricGroup(),
                         onFatal));
+    }
+
+    private static SessionCache newSessionCache(MetricGroup metrics) {
+        Counter evictions =
+                metrics.counter(
+                        "flaredb.session.cache.evictions",
+                        "Evictions of a region's deduplication records from the heap");
+        SessionCache cache =
+                new SessionCache(HeapBudget.SESSION_CACHE.bytes(), evictions::increment);
+        metrics.gauge(
+                "flaredb.session.cache.bytes",
+                "Heap used for cached deduplication records",
+                cache::usedBytes);
+        return cache;
     }
 
     private static List<DeadlineSource> deadlineSources(StorageEngine engine) {

@@ -41,6 +41,7 @@ import org.jspecify.annotations.Nullable;
 public final class ApplyBatch implements AutoCloseable {
     private static final long MAX_CHANGE_BYTES = 8L << 20;
     private static final int MAX_DELETIONS = 256;
+    private static final long MAX_SESSION_BYTES = 1L << 20;
 
     private final StorageBatch storage;
     private final SessionStore sessions;
@@ -180,7 +181,8 @@ public final class ApplyBatch implements AutoCloseable {
      */
     boolean isFull() {
         return storage.extensions().sizeBytes() + executor.listedBytes() >= MAX_CHANGE_BYTES
-                || storage.extensions().deletions() >= MAX_DELETIONS;
+                || storage.extensions().deletions() >= MAX_DELETIONS
+                || (delta != null && delta.addedHeapBytes() >= MAX_SESSION_BYTES);
     }
 
     void limitConflictValues(ConflictValueBudget budget) {
@@ -245,7 +247,7 @@ public final class ApplyBatch implements AutoCloseable {
         storage.commit();
         committed = true;
         if (delta != null) {
-            delta.committed();
+            sessions.committed(delta);
         }
         notifyExpiryObservers();
         if (observer != null && isWatched()) {

@@ -1,11 +1,13 @@
 package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.lease.LeaseCounts;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.kv.session.SessionStore;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.TransactionStore;
@@ -97,7 +99,8 @@ public final class KvStateMachine {
     private final List<ExpiryObserver> expiryObservers = new CopyOnWriteArrayList<>();
 
     /**
-     * Creates the state machine of a replica. A region must have only one at a time.
+     * Creates the state machine of a replica with its own cache. A region must have only one at a
+     * time.
      *
      * @param initialBounds the bounds at the start of the log
      * @param observer null to collect no changes
@@ -107,10 +110,25 @@ public final class KvStateMachine {
             RegionId region,
             RegionBounds initialBounds,
             @Nullable ApplyObserver observer) {
+        this(
+                storage,
+                region,
+                initialBounds,
+                observer,
+                new SessionCache(HeapBudget.SESSION_CACHE.bytes()));
+    }
+
+    /** Creates the state machine of a replica that shares a cache with the others of its store. */
+    public KvStateMachine(
+            ReplicaStorage storage,
+            RegionId region,
+            RegionBounds initialBounds,
+            @Nullable ApplyObserver observer,
+            SessionCache sessionCache) {
         this.storage = storage;
         this.region = region;
         this.initialBounds = initialBounds;
-        this.sessions = new SessionStore(storage, region);
+        this.sessions = new SessionStore(storage, region, sessionCache);
         this.transactions = new TransactionStore(storage, region);
         this.leaseCounts = new LeaseCounts(storage, region, () -> bounds().range());
         this.observer = observer;
@@ -220,7 +238,13 @@ public final class KvStateMachine {
             }
             switch (command) {
                 case RaftCommand.Split split -> {
-                    admin.split(split, index, batch::commit);
+                    admin.split(
+                            split,
+                            index,
+                            () -> {
+                                sessions.copyTo(split.child());
+                                batch.commit();
+                            });
                     leaseCounts.invalidate();
                 }
                 case RaftCommand.Merge(var step, var source) when step.commits() -> {

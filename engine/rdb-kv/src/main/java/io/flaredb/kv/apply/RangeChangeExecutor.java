@@ -68,7 +68,7 @@ record RangeChangeExecutor(
         KeyRange right = new KeyRange(split.key(), range.endExclusive());
         batch.setNeighborState(split.child(), state.withBounds(new RegionBounds(version, right)));
         // Neither results nor commit records contain their keys, so both halves get all of them.
-        copy(ColumnFamily.REQUESTS, split.child());
+        // KvStateMachine copies the results, which may be too large for this batch.
         copy(ColumnFamily.TRANSACTIONS, split.child());
         if (observer != null && state.isWatched()) {
             observer.beforeSplit(batch, split.child(), right);

@@ -7,7 +7,6 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
@@ -32,11 +31,12 @@ public final class SessionDelta {
     /** A write whose record has this size accepts no further part. */
     private static final int MAX_PARTS_BYTES = 64 * 1024;
 
-    private final RegionId region;
+    private final long initialHeapBytes;
     private final SessionTable table;
     private final Map<SessionState, DirtyBlocks> touched = new LinkedHashMap<>();
     private final List<SessionId> expired = new ArrayList<>();
     private final Set<Long> changedFloors = new HashSet<>(); // by owner
+    private final Set<Long> changedUsages = new HashSet<>(); // besides those of touched sessions
     private @Nullable DirtyBlocks latest; // consecutive writes usually belong to one session
 
     private static final class DirtyBlocks {
@@ -56,8 +56,8 @@ public final class SessionDelta {
         }
     }
 
-    SessionDelta(RegionId region, SessionTable table) {
-        this.region = region;
+    SessionDelta(SessionTable table) {
+        this.initialHeapBytes = table.heapBytes();
         this.table = table;
     }
 
@@ -152,9 +152,13 @@ public final class SessionDelta {
         table.expireAll(nowMillis, this);
     }
 
-    /** Publishes the table's idle time to other threads. Call it after the batch is committed. */
-    public void committed() {
-        table.publishIdleTime();
+    /** Returns by how much the batch has increased the heap size of the table. */
+    public long addedHeapBytes() {
+        return table.heapBytes() - initialHeapBytes;
+    }
+
+    SessionTable table() {
+        return table;
     }
 
     void recorded(SessionState session, long sequence) {
@@ -169,6 +173,11 @@ public final class SessionDelta {
         touched.remove(session);
         latest = null;
         expired.add(session.id());
+        usageChanged(session.id().owner());
+    }
+
+    void usageChanged(long owner) {
+        changedUsages.add(owner);
     }
 
     void floorChanged(long owner) {
@@ -184,54 +193,43 @@ public final class SessionDelta {
         return blocks;
     }
 
-    /** Returns the changes to the stored sessions, in the layout of {@link SessionKeys}. */
+    /**
+     * Returns the changes to the stored sessions, in the layout of {@link SessionKeys}. Call it
+     * once.
+     */
     public WriteSet toWriteSet() {
         WriteSet writes = new WriteSet();
+        SessionKeys keys = table.reader().keys();
         touched.forEach((session, dirty) -> {
             for (long number : dirty.numbers) {
                 ResultBlock block = session.block(number);
                 // A block that left the window in this batch may share its key with a newer one.
                 if (block != null) {
-                    writes.add(
-                            mutation(
-                                    SessionKeys.block(region, session.id(), number),
-                                    block.encode()));
+                    writes.add(mutation(keys.block(session.id(), number), block.encode()));
                 }
             }
-            writes.add(
-                    mutation(
-                            SessionKeys.session(region, session.id()),
-                            ByteBuffer.allocate(3 * Long.BYTES)
-                                    .putLong(session.lowest())
-                                    .putLong(session.lastActiveMillis())
-                                    .putLong(session.lastPosition())
-                                    .array()));
+            writes.add(mutation(keys.session(session.id()), session.encode()));
+            table.writeUsage(session.id().owner(), writes);
         });
         for (SessionId session : expired) { // an expired session can never be recreated
-            writes.add(mutation(SessionKeys.session(region, session), null));
-            writes.add(
-                    new RangeDeletion(ColumnFamily.REQUESTS, SessionKeys.blocks(region, session)));
+            writes.add(mutation(keys.session(session), null));
+            writes.add(new RangeDeletion(ColumnFamily.REQUESTS, keys.blocksOf(session)));
         }
+        changedUsages.forEach(owner -> table.writeUsage(owner, writes));
         for (long owner : changedFloors) {
             Long floor = table.floors().byOwner().get(owner);
             writes.add(
                     mutation(
-                            SessionKeys.ownerFloor(region, owner),
+                            keys.ownerFloor(owner),
                             floor == null
                                     ? null
                                     : ByteBuffer.allocate(Long.BYTES).putLong(floor).array()));
         }
-        writes.add(
-                mutation(
-                        SessionKeys.clock(region),
-                        ByteBuffer.allocate(2 * Long.BYTES)
-                                .putLong(table.clockMillis())
-                                .putLong(table.floors().shared())
-                                .array()));
+        writes.add(mutation(SessionKeys.summary(keys.region()), table.summary().encode()));
         return writes;
     }
 
-    private static Mutation mutation(byte[] key, byte @Nullable [] value) {
+    static Mutation mutation(byte[] key, byte @Nullable [] value) {
         return new Mutation(ColumnFamily.REQUESTS, Bytes.wrap(key), value);
     }
 }

@@ -12,7 +12,7 @@ import java.util.function.LongConsumer;
  * floor, so a user who sends a false start time affects no other user. The shared floor covers the
  * sessions without an owner, and applies to every owner.
  *
- * <p>Confined to the apply thread, except that any thread may call {@link #highest}.
+ * <p>Confined to the apply thread.
  */
 final class SessionFloors {
     /** Beyond this number, the lowest floor of an owner is merged into the shared floor. */
@@ -20,7 +20,7 @@ final class SessionFloors {
 
     private final NavigableMap<Long, Long> byOwner;
     private long shared;
-    private volatile long highest; // written by the apply thread
+    private long highest;
 
     SessionFloors(long shared, Map<Long, Long> byOwner) {
         this.shared = shared;
@@ -54,8 +54,8 @@ final class SessionFloors {
      * @param onChange receives each owner whose entry in {@link #byOwner} may have changed
      */
     void raise(long owner, long millis, LongConsumer onChange) {
-        long previous = highest;
-        highest = Math.max(previous, millis);
+
+        highest = Math.max(highest, millis);
         if (owner == ClientRequestId.NO_OWNER) {
             shared = Math.max(shared, millis);
             return;

@@ -7,64 +7,98 @@ import java.nio.ByteBuffer;
 
 /**
  * Builds the keys of the {@code requests} column family, which stores the deduplication records.
- * Kinds are u8, slots are u32 and all other numbers are u64. All are big-endian.
+ * Areas and kinds are u8, slots are u32 and all other numbers are u64. All are big-endian.
  *
  * <pre>
- * key                                                       value
- * [region id][1]                                            [clock ms][retained from ms]
- * [region id][2][owner][client id][session start ms]        [lowest][last active ms][last position]
- * [region id][4][owner][client id][session start ms][slot]  see ResultBlock
- * [region id][5][owner]                                     [retained from ms]
+ * key                                                             value
+ * [region id][0]                                                  see SessionSummary
+ * [region id][area][1][owner]                                     [retained from ms]
+ * [region id][area][2][owner]                                     [sessions][size of results]
+ * [region id][area][3][owner][client id][session start ms]        see SessionState
+ * [region id][area][4][owner][client id][session start ms][slot]  see ResultBlock
  * </pre>
- *
- * <p>A log position is the log index times 1,024, plus the command's offset within a batch entry.
  *
  * <p>A block's slot is its number modulo {@link ResultBlock#SLOTS}. A new block overwrites one that
  * has left the window, so no deletes are needed. Stored results below the session's lowest sequence
  * number are ignored.
+ *
+ * @param area 1 or 2. The summary names the current one, and a merge fills the other
  */
-final class SessionKeys {
-    static final byte CLOCK = 1;
-    static final byte SESSION = 2;
+record SessionKeys(RegionId region, byte area) {
+    static final byte SUMMARY = 0;
+    static final byte FIRST_AREA = 1;
+    static final byte SECOND_AREA = 2;
+
+    static final byte OWNER_FLOOR = 1;
+    static final byte OWNER_USAGE = 2;
+    static final byte SESSION = 3;
     static final byte BLOCK = 4;
-    static final byte OWNER_FLOOR = 5;
 
-    private static final int SESSION_BYTES = 4 * Long.BYTES + 1;
+    static final int KIND_OFFSET = Long.BYTES + 1;
 
-    private SessionKeys() {}
-
-    static byte[] clock(RegionId region) {
-        return ByteBuffer.allocate(Long.BYTES + 1).putLong(region.value()).put(CLOCK).array();
+    static byte[] summary(RegionId region) {
+        return ByteBuffer.allocate(KIND_OFFSET).putLong(region.value()).put(SUMMARY).array();
     }
 
-    static byte[] ownerFloor(RegionId region, long owner) {
-        return ByteBuffer.allocate(2 * Long.BYTES + 1)
-                .putLong(region.value())
-                .put(OWNER_FLOOR)
-                .putLong(owner)
-                .array();
+    /** Reads the session ID that follows the kind. */
+    static SessionId sessionId(ByteBuffer key) {
+        long owner = key.getLong();
+        return new SessionId(key.getLong(), key.getLong(), owner);
     }
 
-    static byte[] session(RegionId region, SessionId session) {
-        return start(SESSION, region, session, 0).array();
+    SessionKeys otherArea() {
+        return new SessionKeys(region, area == FIRST_AREA ? SECOND_AREA : FIRST_AREA);
     }
 
-    static byte[] block(RegionId region, SessionId session, long block) {
-        return start(BLOCK, region, session, Integer.BYTES).putInt(ResultBlock.slot(block)).array();
+    byte[] ownerFloor(long owner) {
+        return start(OWNER_FLOOR, Long.BYTES).putLong(owner).array();
     }
 
-    /** Returns the range that contains all result blocks of a session. */
-    static KeyRange blocks(RegionId region, SessionId session) {
-        return KeyRange.startingWith(Bytes.wrap(start(BLOCK, region, session, 0).array()));
+    byte[] ownerUsage(long owner) {
+        return start(OWNER_USAGE, Long.BYTES).putLong(owner).array();
     }
 
-    private static ByteBuffer start(
-            byte kind, RegionId region, SessionId session, int suffixBytes) {
-        return ByteBuffer.allocate(SESSION_BYTES + suffixBytes)
-                .putLong(region.value())
-                .put(kind)
+    byte[] session(SessionId session) {
+        return start(SESSION, session, 0).array();
+    }
+
+    byte[] block(SessionId session, long block) {
+        return start(BLOCK, session, Integer.BYTES).putInt(ResultBlock.slot(block)).array();
+    }
+
+    KeyRange all() {
+        return startingWith(ByteBuffer.allocate(KIND_OFFSET).putLong(region.value()).put(area));
+    }
+
+    KeyRange all(byte kind) {
+        return startingWith(start(kind, 0));
+    }
+
+    KeyRange sessionsOf(long owner) {
+        return startingWith(start(SESSION, Long.BYTES).putLong(owner));
+    }
+
+    KeyRange blocksOf(SessionId session) {
+        return startingWith(start(BLOCK, session, 0));
+    }
+
+    private static KeyRange startingWith(ByteBuffer prefix) {
+        byte[] bytes = new byte[prefix.position()];
+        prefix.get(0, bytes);
+        return KeyRange.startingWith(Bytes.wrap(bytes));
+    }
+
+    private ByteBuffer start(byte kind, SessionId session, int suffixBytes) {
+        return start(kind, 3 * Long.BYTES + suffixBytes)
                 .putLong(session.owner())
                 .putLong(session.clientId())
                 .putLong(session.startMillis());
+    }
+
+    private ByteBuffer start(byte kind, int suffixBytes) {
+        return ByteBuffer.allocate(KIND_OFFSET + 1 + suffixBytes)
+                .putLong(region.value())
+                .put(area)
+                .put(kind);
     }
 }

@@ -1,89 +1,125 @@
 package io.flaredb.kv.session;
 
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
-import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Unites the session tables of two regions. */
+/**
+ * Unites the session tables of two regions, one result block at a time, in the target's unused
+ * {@linkplain SessionKeys area}.
+ */
 final class SessionMerger {
-    private SessionMerger() {}
+    private final SessionKeys keys;
+    private final StagingWriter writer;
+    private final SessionTable merged;
+    private final SessionDelta delta;
 
-    /**
-     * Returns the changes that replace the stored sessions of {@code region}. Neither table
-     * changes.
-     */
-    static WriteSet merge(RegionId region, SessionTable target, SessionTable source) {
+    private SessionMerger(SessionTable target, SessionTable source) {
         SessionFloors floors =
                 new SessionFloors(
                         Math.max(target.floors().shared(), source.floors().shared()),
                         target.floors().byOwner());
         source.floors().byOwner().forEach((owner, floor) -> floors.raise(owner, floor, _ -> {}));
-        Map<SessionId, SessionState> united = new LinkedHashMap<>();
-        addSessions(target, source, united, floors);
-        addSessions(source, target, united, floors);
-
-        // The two logs have unrelated positions. Negative ones precede those of all later entries.
-        List<SessionState> byActivity = new ArrayList<>(united.values());
-        byActivity.sort(Comparator.comparingLong(SessionState::lastActiveMillis));
-        long position = -byActivity.size();
-        for (SessionState session : byActivity) {
-            session.touch(session.lastActiveMillis(), position++);
-        }
-
-        SessionTable merged =
+        ReplicaStorage storage = target.reader().storage();
+        keys = target.reader().keys().otherArea();
+        writer = new StagingWriter(storage, keys.all());
+        merged =
                 new SessionTable(
-                        Math.max(target.clockMillis(), source.clockMillis()), floors, byActivity);
-        SessionDelta delta = new SessionDelta(region, merged);
-        floors.byOwner().keySet().forEach(delta::floorChanged);
-        for (SessionState session : byActivity) {
-            delta.touched(session);
-            session.forEach((_, sequence) -> delta.recorded(session, sequence));
-        }
-        merged.enforceTotalLimits(delta);
+                        new SessionReader(storage, keys),
+                        Math.max(target.clockMillis(), source.clockMillis()),
+                        floors);
+        delta = new SessionDelta(merged);
+    }
 
-        WriteSet writes = new WriteSet();
-        writes.add(
-                new RangeDeletion(
-                        ColumnFamily.REQUESTS,
-                        ColumnFamily.REQUESTS.rangeOf(region, KeyRange.ALL)));
-        delta.toWriteSet().mutations().forEach(writes::add);
+    /**
+     * Returns the changes that switch the target to the united sessions. Neither table changes
+     * until then.
+     */
+    static WriteSet merge(SessionTable target, SessionTable source) {
+        SessionMerger merger = new SessionMerger(target, source);
+        forEachSession(
+                target,
+                session -> {
+                    SessionState other = source.peek(session.id());
+                    if (other == null) {
+                        merger.addUnlessLost(session, source);
+                    } else {
+                        merger.add(List.of(session, other));
+                    }
+                });
+        forEachSession(
+                source,
+                session -> {
+                    if (target.peek(session.id()) == null) {
+                        merger.addUnlessLost(session, target);
+                    }
+                });
+        return merger.finish();
+    }
+
+    private static void forEachSession(SessionTable table, Consumer<SessionState> each) {
+        table.reader().forEachSession(table.reader().keys().all(SessionKeys.SESSION), each);
+    }
+
+    private WriteSet finish() {
+        writer.flush();
+        merged.floors().byOwner().keySet().forEach(delta::floorChanged);
+        merged.enforceTotalLimits(delta);
+        WriteSet writes = delta.toWriteSet();
+        writes.add(new RangeDeletion(ColumnFamily.REQUESTS, keys.otherArea().all()));
         return writes;
     }
 
-    private static void addSessions(
-            SessionTable table,
-            SessionTable other,
-            Map<SessionId, SessionState> united,
-            SessionFloors floors) {
-        for (SessionState session : table.sessions()) {
-            SessionId id = session.id();
-            if (other.mayHaveLost(id)) {
-                floors.raise(id.owner(), id.startMillis() + 1, _ -> {});
-            } else {
-                addResults(session, united.computeIfAbsent(id, _ -> new SessionState(id, 1, 0, 0)));
-            }
+    private void addUnlessLost(SessionState session, SessionTable other) {
+        SessionId id = session.id();
+        if (other.mayHaveLost(id)) {
+            merged.floors().raise(id.owner(), id.startMillis() + 1, _ -> {});
+        } else {
+            add(List.of(session));
         }
     }
 
-    private static void addResults(SessionState from, SessionState to) {
-        to.touch(Math.max(from.lastActiveMillis(), to.lastActiveMillis()), 0);
-        to.raiseLowest(from.lowest());
-        from.forEach((outcome, sequence) -> {
-            if (sequence >= to.lowest()) {
-                to.put(sequence, combine(to.outcome(sequence), outcome));
+    private void add(List<SessionState> copies) {
+        SessionState united = new SessionState(merged.reader(), copies.getFirst().id());
+        Set<Long> numbers = new TreeSet<>();
+        for (SessionState copy : copies) {
+            long millis = Math.max(copy.lastActiveMillis(), united.lastActiveMillis());
+            // The logs have unrelated positions. Negative ones precede those of all later entries.
+            united.touch(millis, Long.MIN_VALUE + millis);
+            united.raiseLowest(copy.lowest());
+            copy.blockNumbers().forEach(numbers::add);
+        }
+        for (long number : numbers) {
+            ResultBlock block = unite(copies, number);
+            block.expireBelow(united.lowest());
+            if (!block.isEmpty()) {
+                united.addStored(block);
+                writer.put(keys.block(united.id(), number), block.encode());
             }
-        });
+        }
+        writer.put(keys.session(united.id()), united.encode());
+        merged.add(united, delta);
+    }
+
+    private static ResultBlock unite(List<SessionState> copies, long number) {
+        ResultBlock united = new ResultBlock(number);
+        for (SessionState copy : copies) {
+            ResultBlock block = copy.block(number);
+            if (block != null) {
+                block.forEach((outcome, sequence) ->
+                        united.put(sequence, combine(united.outcome(sequence), outcome)));
+            }
+        }
+        return united;
     }
 
     /**

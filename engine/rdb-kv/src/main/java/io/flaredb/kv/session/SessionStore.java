@@ -1,42 +1,78 @@
 package io.flaredb.kv.session;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.mutation.WriteSet;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 
 /**
- * Loads a region's {@link SessionTable} from storage on first use and caches it. The table is
- * reloaded after a snapshot has replaced the region's data. Thread-safe.
+ * Gives access to a region's deduplication records. Confined to the apply thread, unless a method
+ * says otherwise.
  */
 public final class SessionStore {
     private final ReplicaStorage storage;
     private final RegionId region;
-    private @Nullable SessionTable table; // guarded by this
-    private long generation; // of the data that the table was loaded from; guarded by this
+    private final SessionCache cache;
+    private final SessionCache.Slot slot = new SessionCache.Slot();
+    private long generation; // of the data that the cached table was read from
 
-    public SessionStore(ReplicaStorage storage, RegionId region) {
+    public SessionStore(ReplicaStorage storage, RegionId region, SessionCache cache) {
         this.storage = storage;
         this.region = region;
+        this.cache = cache;
     }
 
-    /** Starts tracking the session changes of one batch. Apply thread only. */
+    /**
+     * Starts tracking the session changes of one batch. {@link #committed} or {@link #invalidate}
+     * must follow.
+     */
     public SessionDelta newDelta() {
-        return new SessionDelta(region, table());
+        SessionTable table = cache.take(slot);
+        long current = storage.generation(region);
+        if (table == null || generation != current) {
+            invalidate();
+            table = SessionTable.open(storage, region);
+            generation = current;
+        }
+        return new SessionDelta(table);
+    }
+
+    /** Returns the table of a committed batch to the cache. */
+    public void committed(SessionDelta delta) {
+        delta.table().committed();
+        cache.put(slot, delta.table());
+    }
+
+    /** Discards the cached table. Call it if a batch that had a delta is not committed. */
+    public void invalidate() {
+        cache.remove(slot);
+    }
+
+    /**
+     * Copies all records to the child of a split. Call it immediately before the split's commit.
+     */
+    public void copyTo(RegionId child) {
+        ColumnFamily family = ColumnFamily.REQUESTS;
+        StagingWriter writer = new StagingWriter(storage, family.rangeOf(child, KeyRange.ALL));
+        storage.scanRegionState(
+                family,
+                family.rangeOf(region, KeyRange.ALL),
+                entry ->
+                        writer.put(
+                                ByteBuffer.wrap(entry.key().unsafeArray().clone())
+                                        .putLong(child.value())
+                                        .array(),
+                                entry.value().unsafeArray()));
+        writer.flush();
     }
 
     /**
@@ -44,40 +80,25 @@ public final class SessionStore {
      * their commit.
      */
     public WriteSet mergeWith(RegionId source) {
-        return SessionMerger.merge(region, table(), new SessionStore(storage, source).table());
-    }
-
-    /** Discards the cached table. Call it if a batch that had a delta is not committed. */
-    public synchronized void invalidate() {
-        table = null;
+        return SessionMerger.merge(
+                SessionTable.open(storage, region), SessionTable.open(storage, source));
     }
 
     /**
-     * Returns when the least recently used session was last active, by the clock in the log, or
-     * {@link Long#MAX_VALUE} if there is no session. May read from disk.
+     * Returns a time, by the clock in the log, since which every session has been active, or {@link
+     * Long#MAX_VALUE} if there is no session. Only {@link SessionDelta#expireIdle} advances it. Any
+     * thread; may read from disk.
      */
     public long idleSinceMillis() {
-        return table().idleSinceMillis();
+        return SessionSummary.read(storage, region).idleSinceMillis();
     }
 
     /**
-     * Returns the earliest start time with which a new session of every owner is accepted. May read
-     * from disk.
+     * Returns the earliest start time with which a new session of every owner is accepted. Any
+     * thread; may read from disk.
      */
     public long retainedFromMillis() {
-        return table().retainedFromMillis();
-    }
-
-    /**
-     * @throws DataCorruptionException if the stored entries do not match {@link SessionKeys}
-     */
-    synchronized SessionTable table() {
-        long current = storage.generation(region);
-        if (table == null || generation != current) {
-            table = storage.readRegionState(ColumnFamily.REQUESTS, region, SessionStore::decode);
-            generation = current;
-        }
-        return table;
+        return SessionSummary.read(storage, region).highestFloor();
     }
 
     /**
@@ -85,96 +106,68 @@ public final class SessionStore {
      * replicas: result blocks keep expired results, and which ones depends on batch boundaries.
      */
     public static void canonicalize(Stream<RawEntry> stored, Consumer<byte[]> checksum) {
-        SessionTable decoded = decode(stored);
-        checksum.accept(u64(decoded.clockMillis()));
-        checksum.accept(u64(decoded.floors().shared()));
-        decoded.floors()
-                .byOwner()
-                .forEach((owner, floor) -> {
-                    checksum.accept(u64(owner));
-                    checksum.accept(u64(floor));
-                });
-        for (SessionState session : decoded.sessions()) {
-            checksum.accept(u64(session.id().owner()));
-            checksum.accept(u64(session.id().clientId()));
-            checksum.accept(u64(session.id().startMillis()));
-            checksum.accept(u64(session.lowest()));
-            checksum.accept(u64(session.lastActiveMillis()));
-            session.forEach((result, sequence) -> {
-                checksum.accept(u64(sequence));
-                checksum.accept(result);
-            });
-        }
-    }
-
-    private static byte[] u64(long value) {
-        return ByteBuffer.allocate(Long.BYTES).putLong(value).array();
-    }
-
-    private static SessionTable decode(Stream<RawEntry> stored) {
-        TableDecoder decoder = new TableDecoder();
         try {
-            stored.forEachOrdered(decoder::add);
+            stored.forEachOrdered(new CanonicalForm(checksum)::add);
         } catch (BufferUnderflowException e) {
             throw ResultCodec.corrupt();
         }
-        return decoder.build();
     }
 
-    /** Expects entries in key order, in which every session precedes its result blocks. */
-    private static final class TableDecoder {
-        private final Map<SessionId, SessionState> sessions = new LinkedHashMap<>();
-        private long clockMillis;
-        private final Map<Long, Long> ownerFloors = new HashMap<>();
-        private long sharedFloor;
+    /** Expects entries in key order: the summary first, and sessions before result blocks. */
+    private static final class CanonicalForm {
+        private final Consumer<byte[]> checksum;
+        private final Map<SessionId, Long> lowestBySession = new HashMap<>();
+        private byte currentArea = SessionKeys.FIRST_AREA;
+
+        CanonicalForm(Consumer<byte[]> checksum) {
+            this.checksum = checksum;
+        }
 
         void add(RawEntry entry) {
             ByteBuffer key = ByteBuffer.wrap(entry.key().unsafeArray());
             ByteBuffer value = ByteBuffer.wrap(entry.value().unsafeArray());
             key.getLong(); // the region ID
-            switch (key.get()) {
-                case SessionKeys.CLOCK -> {
-                    clockMillis = value.getLong();
-                    sharedFloor = value.getLong();
+            byte area = key.get();
+            if (area == SessionKeys.SUMMARY) {
+                currentArea = SessionSummary.decode(entry.value().unsafeArray()).area();
+                addAsStored(entry);
+            } else if (area == currentArea) {
+                switch (key.get()) {
+                    case SessionKeys.OWNER_FLOOR, SessionKeys.OWNER_USAGE -> addAsStored(entry);
+                    case SessionKeys.SESSION -> {
+                        lowestBySession.put(SessionKeys.sessionId(key), value.getLong());
+                        addAsStored(entry);
+                    }
+                    case SessionKeys.BLOCK -> addBlock(entry, key, value);
+                    default -> throw ResultCodec.corrupt();
                 }
-                case SessionKeys.OWNER_FLOOR -> ownerFloors.put(key.getLong(), value.getLong());
-                case SessionKeys.SESSION -> {
-                    SessionId id = sessionId(key);
-                    sessions.put(
-                            id,
-                            new SessionState(
-                                    id, value.getLong(), value.getLong(), value.getLong()));
-                }
-                case SessionKeys.BLOCK -> addBlock(sessionId(key), key, value);
-                default -> throw ResultCodec.corrupt();
             }
         }
 
-        private static SessionId sessionId(ByteBuffer key) {
-            long owner = key.getLong();
-            return new SessionId(key.getLong(), key.getLong(), owner);
+        private void addAsStored(RawEntry entry) {
+            if (entry.value().isEmpty()) {
+                throw ResultCodec.corrupt();
+            }
+            checksum.accept(entry.key().unsafeArray());
+            checksum.accept(entry.value().unsafeArray());
         }
 
-        private void addBlock(SessionId id, ByteBuffer key, ByteBuffer value) {
-            SessionState session = sessions.get(id);
-            if (session == null) {
+        private void addBlock(RawEntry entry, ByteBuffer key, ByteBuffer value) {
+            Long lowest = lowestBySession.get(SessionKeys.sessionId(key));
+            if (lowest == null) {
                 throw ResultCodec.corrupt();
             }
             ResultBlock.decode(
                     key.getInt(),
                     value,
                     (result, sequence) -> {
-                        if (sequence >= session.lowest()) {
-                            session.put(sequence, result);
+                        if (sequence >= lowest) {
+                            checksum.accept(entry.key().unsafeArray());
+                            checksum.accept(
+                                    ByteBuffer.allocate(Long.BYTES).putLong(sequence).array());
+                            checksum.accept(result);
                         }
                     });
-        }
-
-        SessionTable build() {
-            List<SessionState> byActivity = new ArrayList<>(sessions.values());
-            byActivity.sort(Comparator.comparingLong(SessionState::lastPosition));
-            return new SessionTable(
-                    clockMillis, new SessionFloors(sharedFloor, ownerFloors), byActivity);
         }
     }
 }

@@ -1,16 +1,24 @@
 package io.flaredb.kv.session;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.ResultCodec;
-import java.util.Collection;
-import java.util.Collections;
-import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.mutation.WriteSet;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,8 +40,9 @@ import org.jspecify.annotations.Nullable;
  * disabled between them. A request with an owner therefore continues a session that has none. A
  * request without an owner is rejected as expired if any owner has its session.
  *
- * <p>Confined to the apply thread, except that any thread may call {@link #idleSinceMillis} and
- * {@link #retainedFromMillis}.
+ * <p>Sessions and results are read from storage on demand. No decision depends on which of them are
+ * cached. The apply thread owns the table during a batch, and the {@link SessionCache} between
+ * batches.
  */
 final class SessionTable {
     /** The number of sequence numbers retained per session, counted down from the highest one. */
@@ -46,36 +55,89 @@ final class SessionTable {
     private static final int MAX_TOTAL_SESSIONS = 2 * MAX_SESSIONS;
     private static final long MAX_TOTAL_BYTES = 2 * MAX_BYTES;
 
-    /** The sessions of one owner, and the size of their results. */
-    private static final class OwnerUsage {
-        final LinkedHashSet<SessionState> sessions = new LinkedHashSet<>(); // LRU order
-        long bytes;
-    }
+    /** The approximate heap size of a table without owners. */
+    private static final int TABLE_HEAP_BYTES = 512;
 
-    private final LinkedHashMap<SessionId, SessionState> sessions =
-            new LinkedHashMap<>(); // LRU order
-    private final Map<Long, OwnerUsage> owners = new TreeMap<>(); // those that have sessions
-    private final SessionFloors floors;
-    private @Nullable SessionState latest; // the most recently used session, if known
-    private long clockMillis; // the highest time in any applied entry
-    private long bytes;
-    private volatile long idleSinceMillis = Long.MAX_VALUE;
+    // The same for its parts.
+    private static final int OWNER_HEAP_BYTES = 192;
+    private static final int ENTRY_HEAP_BYTES = 88; // a floor or an eviction candidate
 
     /**
-     * Creates a table from stored state.
-     *
-     * @param stored the sessions, least recently used first
+     * The eviction candidates per owner that {@link #trim} keeps, since finding them takes a scan.
      */
-    SessionTable(long clockMillis, SessionFloors floors, List<SessionState> stored) {
+    private static final int RETAINED_CANDIDATES = 128;
+
+    /** The last use of a session. */
+    private record Activity(SessionId id, long position, long millis) {
+        Activity(SessionState session) {
+            this(session.id(), session.lastPosition(), session.lastActiveMillis());
+        }
+    }
+
+    /** The number of an owner's sessions, and the size of their results. */
+    private static final class OwnerUsage {
+        final long owner;
+        long sessions;
+        long bytes;
+        long storedSessions;
+        long storedBytes;
+
+        /** The least recently used sessions as of the last scan, oldest last. */
+        List<Activity> candidates = new ArrayList<>();
+
+        OwnerUsage(long owner) {
+            this.owner = owner;
+        }
+    }
+
+    private final SessionReader reader;
+    private final SessionFloors floors;
+    private final Map<Long, OwnerUsage> owners = new TreeMap<>(); // those that have sessions
+    private Map<SessionId, SessionState> cached = new HashMap<>(); // includes all dirty sessions
+    private final Set<SessionId> evicted = new TreeSet<>(); // since the last commit
+    private @Nullable SessionState latest; // the most recently used session, if known
+    private long clockMillis; // the highest time in any applied entry
+    private long idleSinceMillis = Long.MAX_VALUE;
+    private long sessions;
+    private long bytes;
+    private long cachedBytes;
+    private long candidates;
+
+    /** Creates a table without sessions. */
+    SessionTable(SessionReader reader, long clockMillis, SessionFloors floors) {
+        this.reader = reader;
         this.clockMillis = clockMillis;
         this.floors = floors;
-        for (SessionState session : stored) {
-            OwnerUsage usage = usageOf(session);
-            sessions.put(session.id(), session);
-            usage.sessions.add(session);
-            addBytes(usage, session.bytes());
-        }
-        publishIdleTime();
+    }
+
+    /** Reads the summary and the owners of a region, but no session. */
+    static SessionTable open(ReplicaStorage storage, RegionId region) {
+        SessionSummary summary = SessionSummary.read(storage, region);
+        SessionKeys keys = new SessionKeys(region, summary.area());
+        SessionReader reader = new SessionReader(storage, keys);
+        Map<Long, Long> floors = new HashMap<>();
+        reader.forEach(
+                keys.all(SessionKeys.OWNER_FLOOR),
+                (key, value) -> floors.put(key.getLong(), value.getLong()));
+        SessionTable table =
+                new SessionTable(
+                        reader,
+                        summary.clockMillis(),
+                        new SessionFloors(summary.sharedFloor(), floors));
+        table.idleSinceMillis = summary.idleSinceMillis();
+        reader.forEach(
+                keys.all(SessionKeys.OWNER_USAGE),
+                (key, value) -> {
+                    OwnerUsage usage = table.usageOf(key.getLong());
+                    usage.storedSessions = value.getLong();
+                    usage.storedBytes = value.getLong();
+                    table.addUsage(usage, usage.storedSessions, usage.storedBytes);
+                });
+        return table;
+    }
+
+    SessionReader reader() {
+        return reader;
     }
 
     long clockMillis() {
@@ -86,22 +148,46 @@ final class SessionTable {
         return floors;
     }
 
-    /** Returns the time from which all sessions are retained, compared with their start time. */
-    long retainedFromMillis() {
-        return floors.highest();
+    SessionSummary summary() {
+        return new SessionSummary(
+                reader.keys().area(),
+                clockMillis,
+                floors.shared(),
+                floors.highest(),
+                idleSinceMillis);
     }
 
-    /** Returns the sessions, least recently used first. */
-    Collection<SessionState> sessions() {
-        return Collections.unmodifiableCollection(sessions.values());
+    /** Returns the sessions, least recently used first. Each is read when the stream reaches it. */
+    Stream<SessionState> sessions() {
+        return byActivity().stream().map(this::sessionOf);
     }
 
-    /**
-     * Returns when the least recently used session was last active, or {@link Long#MAX_VALUE} if
-     * there is no session.
-     */
-    long idleSinceMillis() {
-        return idleSinceMillis;
+    private SessionState sessionOf(Activity activity) {
+        return Objects.requireNonNull(peek(activity.id()));
+    }
+
+    private List<Activity> byActivity() {
+        return byActivity(reader.keys().all(SessionKeys.SESSION), _ -> true);
+    }
+
+    private List<Activity> byActivity(KeyRange range, Predicate<SessionId> isInRange) {
+        List<Activity> found = new ArrayList<>();
+        for (SessionState session : cached.values()) {
+            if (isInRange.test(session.id())) {
+                found.add(new Activity(session));
+            }
+        }
+        if (cached.size() < sessions) {
+            reader.forEachSession(
+                    range,
+                    session -> {
+                        if (!cached.containsKey(session.id()) && !evicted.contains(session.id())) {
+                            found.add(new Activity(session));
+                        }
+                    });
+        }
+        found.sort(Comparator.comparingLong(Activity::position).thenComparing(Activity::id));
+        return found;
     }
 
     /** Advances the clock to the time in a log entry. The clock never moves backwards. */
@@ -125,12 +211,41 @@ final class SessionTable {
                 : new DedupResult.Duplicate(ResultCodec.decode(outcome));
     }
 
-    private @Nullable SessionState session(SessionId id) {
-        SessionState last = latest;
-        SessionState found = last != null && last.id().equals(id) ? last : sessions.get(id);
+    /** Returns the session with exactly this ID, without caching it. */
+    @Nullable SessionState peek(SessionId id) {
+        SessionState session = cached.get(id);
+        return session != null
+                        || cached.size() == sessions
+                        || !owners.containsKey(id.owner())
+                        || evicted.contains(id)
+                ? session
+                : reader.session(id);
+    }
+
+    private @Nullable SessionState peekContinued(SessionId id) {
+        SessionState found = peek(id);
         return found == null && id.hasOwner()
-                ? sessions.get(id.withOwner(ClientRequestId.NO_OWNER))
+                ? peek(id.withOwner(ClientRequestId.NO_OWNER))
                 : found;
+    }
+
+    /** Returns and caches the session that a request continues. */
+    private @Nullable SessionState session(SessionId id) {
+        if (latest != null && latest.id().equals(id)) {
+            return latest;
+        }
+        SessionState found = peekContinued(id);
+        if (found != null) {
+            cache(found);
+        }
+        return found;
+    }
+
+    private void cache(SessionState session) {
+        if (cached.putIfAbsent(session.id(), session) == null) {
+            cachedBytes += session.heapBytes();
+        }
+        latest = session;
     }
 
     /** Returns whether an unknown session cannot have executed a write yet. */
@@ -139,7 +254,7 @@ final class SessionTable {
                 && (id.hasOwner()
                         || owners.keySet().stream()
                                 .map(id::withOwner)
-                                .noneMatch(sessions::containsKey));
+                                .noneMatch(owned -> owned.hasOwner() && peek(owned) != null));
     }
 
     /**
@@ -147,7 +262,7 @@ final class SessionTable {
      * ID.
      */
     boolean mayHaveLost(SessionId id) {
-        return !sessions.containsKey(id) && (session(id) != null || !mayStart(id));
+        return peek(id) == null && (peekContinued(id) != null || !mayStart(id));
     }
 
     DedupResult.Expired expired(ClientRequestId id) {
@@ -158,7 +273,12 @@ final class SessionTable {
     void touch(ClientRequestId id, long position, SessionDelta changes) {
         SessionState session = session(SessionId.of(id));
         if (session != null) {
-            use(session, usageOf(session), id, position, changes);
+            OwnerUsage usage = usageOf(session.id().owner());
+            beforeChange(session, usage);
+            session.raiseLowest(id.lowestInFlight());
+            afterChange(session, usage);
+            session.touch(clockMillis, position);
+            changes.touched(session);
         }
     }
 
@@ -167,69 +287,74 @@ final class SessionTable {
         SessionId sessionId = SessionId.of(id);
         SessionState session = session(sessionId);
         if (session == null) {
-            session = new SessionState(sessionId, 1, clockMillis, position);
+            session = new SessionState(reader, sessionId);
+            session.touch(clockMillis, position);
+            add(session, changes);
+            cache(session);
         }
-        OwnerUsage usage = usageOf(session);
-        long before = session.bytes();
+        OwnerUsage usage = usageOf(session.id().owner());
+        beforeChange(session, usage);
         session.put(id.sequence(), outcome);
-        session.raiseLowest(id.sequence() - WINDOW + 1);
-        addBytes(usage, session.bytes() - before);
+        session.raiseLowest(id.lowestInFlight());
+        afterChange(session, usage);
+        session.touch(clockMillis, position);
         changes.recorded(session, id.sequence());
-        use(session, usage, id, position, changes);
         enforceLimits(session, usage, changes);
     }
 
-    private OwnerUsage usageOf(SessionState session) {
-        return owners.computeIfAbsent(session.id().owner(), _ -> new OwnerUsage());
+    /** Counts a new session, which the caller caches or stores. */
+    void add(SessionState session, SessionDelta changes) {
+        addUsage(usageOf(session.id().owner()), 1, session.bytes());
+        idleSinceMillis = Math.min(idleSinceMillis, session.lastActiveMillis());
+        changes.usageChanged(session.id().owner());
     }
 
-    private void addBytes(OwnerUsage usage, long change) {
-        usage.bytes += change;
-        bytes += change;
+    private OwnerUsage usageOf(long owner) {
+        return owners.computeIfAbsent(owner, OwnerUsage::new);
     }
 
-    private void use(
-            SessionState session,
-            OwnerUsage usage,
-            ClientRequestId id,
-            long position,
-            SessionDelta changes) {
-        long before = session.bytes();
-        session.raiseLowest(id.lowestInFlight());
-        addBytes(usage, session.bytes() - before);
-        session.touch(clockMillis, position);
-        if (session != latest) {
-            sessions.putLast(session.id(), session);
-            usage.sessions.addLast(session);
-            latest = session;
-        }
-        changes.touched(session);
+    private void addUsage(OwnerUsage usage, long addedSessions, long addedBytes) {
+        usage.sessions += addedSessions;
+        usage.bytes += addedBytes;
+        sessions += addedSessions;
+        bytes += addedBytes;
+    }
+
+    private void beforeChange(SessionState session, OwnerUsage usage) {
+        addUsage(usage, 0, -session.bytes());
+        cachedBytes -= session.heapBytes();
+    }
+
+    private void afterChange(SessionState session, OwnerUsage usage) {
+        addUsage(usage, 0, session.bytes());
+        cachedBytes += session.heapBytes();
     }
 
     private void enforceLimits(SessionState inUse, OwnerUsage usage, SessionDelta changes) {
-        while (usage.sessions.size() > MAX_SESSIONS
-                || (usage.bytes > MAX_BYTES && usage.sessions.size() > 1)) {
-            evict(usage.sessions.getFirst(), changes);
+        while (usage.sessions > MAX_SESSIONS || (usage.bytes > MAX_BYTES && usage.sessions > 1)) {
+            evict(oldest(usage), changes);
         }
-        while (usage.bytes > MAX_BYTES && inUse.hasMultipleResults()) {
-            long before = inUse.bytes();
-            inUse.evictOldestResult();
-            addBytes(usage, inUse.bytes() - before);
+        if (usage.bytes > MAX_BYTES) {
+            beforeChange(inUse, usage);
+            while (inUse.bytes() > MAX_BYTES && inUse.hasMultipleResults()) {
+                inUse.evictOldestResult();
+            }
+            afterChange(inUse, usage);
         }
         enforceTotalLimits(usage, changes);
     }
 
     /** Evicts sessions until the table is within the limits of all owners together. */
     void enforceTotalLimits(SessionDelta changes) {
-        enforceTotalLimits(new OwnerUsage(), changes);
+        enforceTotalLimits(new OwnerUsage(ClientRequestId.NO_OWNER), changes);
     }
 
     private void enforceTotalLimits(OwnerUsage usage, SessionDelta changes) {
-        while (sessions.size() > MAX_TOTAL_SESSIONS) {
-            evict(largest(usage, owner -> owner.sessions.size()).sessions.getFirst(), changes);
+        while (sessions > MAX_TOTAL_SESSIONS) {
+            evict(oldest(largest(usage, owner -> owner.sessions)), changes);
         }
         while (bytes > MAX_TOTAL_BYTES) {
-            evict(largest(usage, owner -> owner.bytes).sessions.getFirst(), changes);
+            evict(oldest(largest(usage, owner -> owner.bytes)), changes);
         }
     }
 
@@ -244,39 +369,110 @@ final class SessionTable {
         return largest;
     }
 
+    /**
+     * Returns an owner's least recently used session. Positions only increase, so an unchanged
+     * candidate is older than every session that is not a candidate.
+     */
+    private SessionState oldest(OwnerUsage usage) {
+        while (true) {
+            if (usage.candidates.isEmpty()) {
+                usage.candidates.addAll(
+                        byActivity(
+                                        reader.keys().sessionsOf(usage.owner),
+                                        id -> id.owner() == usage.owner)
+                                .reversed());
+                candidates += usage.candidates.size();
+                if (usage.candidates.isEmpty()) {
+                    throw ResultCodec.corrupt();
+                }
+            }
+            Activity candidate = usage.candidates.removeLast();
+            candidates--;
+            SessionState session = peek(candidate.id());
+            if (session != null && session.lastPosition() == candidate.position()) {
+                return session;
+            }
+        }
+    }
+
     /** Expires the sessions that were last active before {@code beforeMillis}. */
     void expireIdle(long beforeMillis, SessionDelta changes) {
-        while (!sessions.isEmpty()
-                && sessions.firstEntry().getValue().lastActiveMillis() < beforeMillis) {
-            evict(sessions.firstEntry().getValue(), changes);
+        for (Activity activity : byActivity()) {
+            if (activity.millis() >= beforeMillis) {
+                idleSinceMillis = activity.millis();
+                break;
+            }
+            evict(sessionOf(activity), changes);
         }
+        cached = new HashMap<>(cached); // a hash table never shrinks
     }
 
     /** Expires every stored session, and every other one that started before {@code nowMillis}. */
     void expireAll(long nowMillis, SessionDelta changes) {
-        List.copyOf(sessions.values()).forEach(session -> evict(session, changes));
+        sessions().forEachOrdered(session -> evict(session, changes));
         floors.raise(ClientRequestId.NO_OWNER, nowMillis, changes::floorChanged);
     }
 
     private void evict(SessionState session, SessionDelta changes) {
         SessionId id = session.id();
-        OwnerUsage usage = Objects.requireNonNull(owners.get(id.owner()));
-        sessions.remove(id);
-        usage.sessions.remove(session);
-        addBytes(usage, -session.bytes());
-        if (usage.sessions.isEmpty()) {
+        OwnerUsage usage = usageOf(id.owner());
+        if (cached.remove(id) != null) {
+            cachedBytes -= session.heapBytes();
+        }
+        evicted.add(id);
+        addUsage(usage, -1, -session.bytes());
+        if (usage.sessions == 0) {
             owners.remove(id.owner());
+            candidates -= usage.candidates.size();
+        }
+        if (sessions == 0) {
+            idleSinceMillis = Long.MAX_VALUE;
         }
         latest = null;
         floors.raise(id.owner(), id.startMillis() + 1, changes::floorChanged);
         changes.dropped(session);
     }
 
-    /** Updates {@link #idleSinceMillis}. Call it after a batch of changes. */
-    void publishIdleTime() {
-        idleSinceMillis =
-                sessions.isEmpty()
-                        ? Long.MAX_VALUE
-                        : sessions.values().iterator().next().lastActiveMillis();
+    /** Adds an owner's usage to a batch, unless it is unchanged, as under a steady load. */
+    void writeUsage(long owner, WriteSet writes) {
+        OwnerUsage usage = owners.get(owner);
+        if (usage == null) {
+            writes.add(SessionDelta.mutation(reader.keys().ownerUsage(owner), null));
+        } else if (usage.sessions != usage.storedSessions || usage.bytes != usage.storedBytes) {
+            usage.storedSessions = usage.sessions;
+            usage.storedBytes = usage.bytes;
+            writes.add(
+                    SessionDelta.mutation(
+                            reader.keys().ownerUsage(owner),
+                            ByteBuffer.allocate(2 * Long.BYTES)
+                                    .putLong(usage.sessions)
+                                    .putLong(usage.bytes)
+                                    .array()));
+        }
+    }
+
+    /** Call it when storage has all changes. */
+    void committed() {
+        evicted.clear();
+    }
+
+    long heapBytes() {
+        return TABLE_HEAP_BYTES
+                + (long) owners.size() * OWNER_HEAP_BYTES
+                + (floors.byOwner().size() + candidates) * ENTRY_HEAP_BYTES
+                + cachedBytes;
+    }
+
+    /** Frees the cached sessions. All changes must be committed. */
+    void trim() {
+        cached = new HashMap<>();
+        cachedBytes = 0;
+        latest = null;
+        for (OwnerUsage usage : owners.values()) {
+            int size = usage.candidates.size();
+            int excess = Math.max(0, size - RETAINED_CANDIDATES);
+            usage.candidates = new ArrayList<>(usage.candidates.subList(excess, size));
+            candidates -= excess;
+        }
     }
 }

@@ -87,7 +87,9 @@ class ResultBlockTest extends StateMachineFixture {
     private long storedBlocks() {
         reopen();
         return stored().stream()
-                .filter(entry -> entry.key().unsafeArray()[Long.BYTES] == SessionKeys.BLOCK)
+                .skip(1) // the summary
+                .filter(entry ->
+                        entry.key().unsafeArray()[SessionKeys.KIND_OFFSET] == SessionKeys.BLOCK)
                 .count();
     }
 
@@ -104,13 +106,13 @@ class ResultBlockTest extends StateMachineFixture {
 
     @Test
     void writesOneEntryPerBlock() {
-        SessionTable table = new SessionTable(0, new SessionFloors(0, Map.of()), List.of());
-        SessionDelta changes = new SessionDelta(REGION, table);
+        SessionTable table = SessionTable.open(engine.replicas(), REGION);
+        SessionDelta changes = new SessionDelta(table);
         for (long sequence = 1; sequence <= 256; sequence++) { // blocks 0 to 16
             table.record(id(sequence, 1), sequence, ResultCodec.fenced(), changes);
         }
 
-        assertThat(changes.toWriteSet().mutations()).hasSize(17 + 2); // the session and the clock
+        assertThat(changes.toWriteSet().mutations()).hasSize(17 + 3); // session, owner and summary
     }
 
     @Test
@@ -258,10 +260,16 @@ class ResultBlockTest extends StateMachineFixture {
     void failsToLoadTruncatedOrOrphanedBlock() {
         apply(engine, List.of(swapping(1, 1)), 1);
         for (SessionId session : List.of(SESSION, new SessionId(1, 1))) {
-            Bytes key = Bytes.wrap(SessionKeys.block(REGION, session, 0));
+            Bytes key =
+                    Bytes.wrap(new SessionKeys(REGION, SessionKeys.FIRST_AREA).block(session, 0));
             List<RawEntry> before = stored();
             overwrite(key, new byte[Long.BYTES + 3]);
-            assertThatThrownBy(() -> machine(engine).sessions().table())
+            if (session.equals(SESSION)) {
+                assertThatThrownBy(() -> SessionDump.of(machine(engine)))
+                        .isInstanceOf(DataCorruptionException.class);
+            }
+            assertThatThrownBy(() -> checksum(engine))
+                    .cause()
                     .isInstanceOf(DataCorruptionException.class)
                     .hasMessageContaining("record is truncated or corrupt");
             before.forEach(entry -> overwrite(entry.key(), entry.value().unsafeArray()));

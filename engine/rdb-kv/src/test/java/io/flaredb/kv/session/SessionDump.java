@@ -3,7 +3,9 @@ package io.flaredb.kv.session;
 import io.flaredb.kv.apply.KvStateMachine;
 import java.util.HexFormat;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
+import java.util.function.ObjLongConsumer;
 
 /** Dumps a region's deduplication records as strings for comparison. */
 final class SessionDump {
@@ -11,7 +13,8 @@ final class SessionDump {
 
     /** Returns one map entry for the clock, one per session and one per result. */
     static Map<String, String> of(KvStateMachine machine) {
-        SessionTable table = machine.sessions().table();
+        SessionDelta delta = machine.sessions().newDelta();
+        SessionTable table = delta.table();
         Map<String, String> dump = new TreeMap<>();
         dump.put(
                 "clock",
@@ -20,7 +23,7 @@ final class SessionDump {
                         + table.floors().shared()
                         + " "
                         + table.floors().byOwner());
-        for (SessionState session : table.sessions()) {
+        for (SessionState session : table.sessions().toList()) {
             dump.put(
                     session.id().toString(),
                     "from %d, active at %d, position %d"
@@ -28,9 +31,19 @@ final class SessionDump {
                                     session.lowest(),
                                     session.lastActiveMillis(),
                                     session.lastPosition()));
-            session.forEach((outcome, sequence) ->
-                    dump.put(session.id() + " " + sequence, HexFormat.of().formatHex(outcome)));
+            forEachResult(
+                    session,
+                    (outcome, sequence) ->
+                            dump.put(
+                                    session.id() + " " + sequence,
+                                    HexFormat.of().formatHex(outcome)));
         }
+        machine.sessions().committed(delta);
         return dump;
+    }
+
+    static void forEachResult(SessionState session, ObjLongConsumer<byte[]> each) {
+        session.blockNumbers()
+                .forEach(number -> Objects.requireNonNull(session.block(number)).forEach(each));
     }
 }

@@ -12,7 +12,6 @@ import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import java.util.Collections;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.function.Function;
@@ -150,7 +149,7 @@ class SessionOwnersTest extends StateMachineFixture {
         fill(table, CAROL, 200, large);
 
         assertThat(sessionsOf(table, ALICE)).isEqualTo(20);
-        assertThat(table.sessions().stream().mapToLong(SessionState::bytes).sum())
+        assertThat(table.sessions().mapToLong(SessionState::bytes).sum())
                 .isLessThanOrEqualTo(2 * SessionTable.MAX_BYTES);
     }
 
@@ -166,18 +165,18 @@ class SessionOwnersTest extends StateMachineFixture {
         assertThat(floors.shared()).isEqualTo(START + 1);
     }
 
-    private static SessionTable emptyTable() {
-        return new SessionTable(0, new SessionFloors(0, Map.of()), List.of());
+    private SessionTable emptyTable() {
+        return SessionTable.open(engine.replicas(), REGION);
     }
 
     private void fill(SessionTable table, long owner, int sessions, byte[] result) {
-        SessionDelta changes = new SessionDelta(REGION, table);
+        SessionDelta changes = new SessionDelta(table);
         for (int client = 0; client < sessions; client++) {
             table.record(id(owner, client, START + client), ++index, result, changes);
         }
     }
 
     private static long sessionsOf(SessionTable table, long owner) {
-        return table.sessions().stream().filter(session -> session.id().owner() == owner).count();
+        return table.sessions().filter(session -> session.id().owner() == owner).count();
     }
 }

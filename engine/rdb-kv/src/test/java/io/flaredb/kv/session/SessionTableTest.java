@@ -8,8 +8,6 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.mutation.Mutation;
-import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -20,8 +18,7 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
 /** Compares {@link SessionTable} with {@link ModelSessionTable} on random idempotent writes. */
-class SessionTableTest {
-    private static final RegionId REGION = StateMachineFixture.REGION;
+class SessionTableTest extends StateMachineFixture {
 
     /** About 130 of these results exceed the table's size limit. */
     private static final byte[] LARGE =
@@ -33,33 +30,35 @@ class SessionTableTest {
         System.out.println("seed " + seed);
         Random random = new Random(seed);
         for (int round = 0; round < 20; round++) {
-            new Round(random, "seed " + seed + ", round " + round).run();
+            new Round(random, "seed " + seed + ", round " + round, new RegionId(1 + round)).run();
         }
     }
 
     @Test
     void addsResultToBlockThatWasEmptied() {
-        SessionState session = new SessionState(new SessionId(1, 1), 1, 0, 0);
+        SessionState session =
+                new SessionState(
+                        SessionTable.open(engine.replicas(), REGION).reader(), new SessionId(1, 1));
         session.put(3, ResultCodec.fenced());
         assertThat(session.outcome(3)).isNotNull();
         session.raiseLowest(4);
         session.put(5, ResultCodec.fenced());
         List<Long> sequences = new ArrayList<>();
-        session.forEach((outcome, sequence) -> sequences.add(sequence));
+        SessionDump.forEachResult(session, (outcome, sequence) -> sequences.add(sequence));
         assertThat(sequences).containsExactly(5L);
     }
 
-    private static final class Round {
+    private final class Round {
         private final Random random;
         private final String name;
-        private final SessionTable table =
-                new SessionTable(0, new SessionFloors(0, Map.of()), List.of());
+        private final RegionId region;
+        private SessionTable table;
         private final ModelSessionTable model = new ModelSessionTable();
-        private final Map<Bytes, byte[]> stored = new HashMap<>();
+
         private final Client[] clients;
         private final int inFlight;
         private final boolean large;
-        private SessionDelta changes = new SessionDelta(REGION, table);
+        private SessionDelta changes;
         private long position;
 
         /** A client that sends writes in order, except for some delayed or duplicate ones. */
@@ -68,20 +67,24 @@ class SessionTableTest {
             long next = 1;
         }
 
-        Round(Random random, String name) {
+        Round(Random random, String name, RegionId region) {
+            this.region = region;
+            table = SessionTable.open(engine.replicas(), region);
+            changes = new SessionDelta(table);
             this.random = random;
             this.name = name;
             clients = new Client[1 + random.nextInt(3)];
             for (int i = 0; i < clients.length; i++) {
                 clients[i] = new Client();
             }
-            large = random.nextBoolean();
-            inFlight = 1 + random.nextInt(large ? 1_000 : 100);
+            large = region.value() == 1; // only once, because it writes hundreds of megabytes
+
+            inFlight = large ? 1_000 : 1 + random.nextInt(100);
         }
 
         void run() {
             int client = 0;
-            while (position < 3_000) {
+            while (position < (large ? 1_000 : 3_000)) {
                 client = random.nextInt(4) == 0 ? random.nextInt(clients.length) : client;
                 write(client);
                 if (random.nextInt(200) == 0) {
@@ -136,21 +139,24 @@ class SessionTableTest {
         }
 
         private void endBatch() {
-            table.publishIdleTime();
-
-            for (Mutation change : changes.toWriteSet().mutations()) {
-                stored.put(change.key(), change.stored());
+            engine.replicas().stageRegionState(changes.toWriteSet());
+            table.committed();
+            if (random.nextInt(4) == 0) {
+                table.trim();
+            } else if (random.nextInt(8) == 0) {
+                table = SessionTable.open(engine.replicas(), region);
             }
-            changes = new SessionDelta(REGION, table);
-            assertThat(table.retainedFromMillis()).as(name).isEqualTo(model.retainedFrom());
+            changes = new SessionDelta(table);
+            assertThat(table.floors().highest()).as(name).isEqualTo(model.retainedFrom());
             assertThat(known()).as(name).isEqualTo(model.known());
         }
 
         private List<ModelSessionTable.Known> known() {
             List<ModelSessionTable.Known> known = new ArrayList<>();
-            for (SessionState session : table.sessions()) {
+            for (SessionState session : table.sessions().toList()) {
                 Map<Long, Bytes> outcomes = new TreeMap<>();
-                session.forEach((outcome, at) -> outcomes.put(at, Bytes.wrap(outcome)));
+                SessionDump.forEachResult(
+                        session, (outcome, at) -> outcomes.put(at, Bytes.wrap(outcome)));
                 known.add(
                         new ModelSessionTable.Known(
                                 session.id(),
@@ -165,19 +171,11 @@ class SessionTableTest {
         /** Returns the results that a restart would load for the live sessions. */
         private Map<SessionId, Map<Long, Bytes>> storedOutcomes() {
             Map<SessionId, Map<Long, Bytes>> found = new HashMap<>();
-            for (SessionState session : table.sessions()) {
+            for (SessionState session :
+                    SessionTable.open(engine.replicas(), region).sessions().toList()) {
                 Map<Long, Bytes> outcomes = new TreeMap<>();
-                for (int at = 0; at < ResultBlock.SLOTS; at++) {
-                    byte[] block =
-                            stored.get(Bytes.wrap(SessionKeys.block(REGION, session.id(), at)));
-                    if (block != null) {
-                        ResultBlock.decode(
-                                at,
-                                ByteBuffer.wrap(block),
-                                (outcome, sequence) -> outcomes.put(sequence, Bytes.wrap(outcome)));
-                    }
-                }
-                outcomes.keySet().removeIf(sequence -> sequence < session.lowest());
+                SessionDump.forEachResult(
+                        session, (outcome, at) -> outcomes.put(at, Bytes.wrap(outcome)));
                 found.put(session.id(), outcomes);
             }
             return found;

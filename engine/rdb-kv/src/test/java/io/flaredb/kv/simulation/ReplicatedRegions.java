@@ -29,6 +29,9 @@ import org.jspecify.annotations.Nullable;
 final class ReplicatedRegions implements AutoCloseable {
     private record LoggedEntry(CommittedEntry entry, ApplyResult result, @Nullable Long checksum) {}
 
+    /** The stores cache no session, a few sessions and all of them. */
+    private static final List<Long> SESSION_CACHE_BYTES = List.of(0L, 4_096L, Long.MAX_VALUE);
+
     private final SeededChooser choose;
     private final SimulationTrace trace;
     private final List<ScriptedStore> stores;
@@ -42,7 +45,10 @@ final class ReplicatedRegions implements AutoCloseable {
         this.trace = trace;
         stores =
                 IntStream.rangeClosed(1, 3)
-                        .mapToObj(id -> new ScriptedStore(directory.resolve("store-" + id)))
+                        .mapToObj(id ->
+                                new ScriptedStore(
+                                        directory.resolve("store-" + id),
+                                        SESSION_CACHE_BYTES.get(id - 1)))
                         .toList();
         leader = stores.getFirst();
         logs.put(ScriptedStore.FIRST_REGION, new ArrayList<>());

@@ -6,6 +6,7 @@ import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.engine.StorageEngine;
@@ -27,11 +28,13 @@ final class ScriptedStore implements KvStateMachine.AdminHandler, AutoCloseable 
     private static final byte[] METADATA = {1};
 
     private final Path directory;
+    private final SessionCache sessionCache;
     private final Map<RegionId, KvStateMachine> machines = new HashMap<>();
     private StorageEngine engine;
     private int incarnation;
 
-    ScriptedStore(Path directory) {
+    ScriptedStore(Path directory, long sessionCacheBytes) {
+        this.sessionCache = new SessionCache(sessionCacheBytes);
         this.directory = directory;
         engine = StorageEngine.open(dataDirectory(), StateMachineFixture.SMALL);
         engine.putRegion(FIRST_REGION, METADATA);
@@ -61,7 +64,8 @@ final class ScriptedStore implements KvStateMachine.AdminHandler, AutoCloseable 
                                 engine.replicas(),
                                 region,
                                 new RegionBounds(1, KeyRange.ALL),
-                                null));
+                                null,
+                                sessionCache));
     }
 
     KeyRange range(RegionId region) {

@@ -28,6 +28,8 @@ import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.flaredb.storage.raftlog.RaftLogStore;
+import io.flaredb.storage.rocks.EntryCursor;
+import io.flaredb.storage.rocks.MergedSnapshot;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import io.flaredb.storage.snapshot.Canonicalizer;
@@ -35,6 +37,7 @@ import io.flaredb.storage.snapshot.RegionChecksum;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.flaredb.storage.snapshot.SstExporter;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -75,6 +78,7 @@ import org.rocksdb.WriteBatch;
 public final class ReplicaStorage {
     private static final byte[] INSTALLING = {};
     private static final byte[] DESTROYING = {1};
+    private static final int PAGE_BYTES = 128 * 1024;
 
     /** A region can ingest this many SST files into level 0 without causing a write stall. */
     private static final int MAX_UNCOMPACTED_INGEST_FILES = 4;
@@ -492,6 +496,56 @@ public final class ReplicaStorage {
         });
     }
 
+    /** Returns the committed value of a key in a column family that is keyed by region, or null. */
+    public byte @Nullable [] getRegionState(ColumnFamily family, byte[] key) {
+        StorageBatch.checkKeyedByRegion(family);
+        return rocks.<byte @Nullable []>use(database -> database.get(family, key));
+    }
+
+    /**
+     * Visits a range of a column family that is keyed by region, without draining the write buffer.
+     * The range is read in pages, so it must not change meanwhile. The visitor may write other
+     * keys.
+     */
+    public void scanRegionState(ColumnFamily family, KeyRange keys, Consumer<RawEntry> each) {
+        StorageBatch.checkKeyedByRegion(family);
+        KeyRange remaining = keys;
+        while (remaining != null) {
+            List<RawEntry> page = new ArrayList<>();
+            remaining = readPage(family, remaining, page);
+            page.forEach(each);
+        }
+    }
+
+    /** Returns the rest of the range, or null at its end. */
+    private @Nullable KeyRange readPage(ColumnFamily family, KeyRange keys, List<RawEntry> page) {
+        return rocks.<@Nullable KeyRange>use(database -> {
+            try (MergedSnapshot snapshot = database.mergedSnapshot();
+                    EntryCursor cursor = snapshot.cursor(family, keys, false)) {
+                long bytes = 0;
+                while (cursor.next()) {
+                    Bytes key = Bytes.wrap(cursor.key());
+                    if (bytes >= PAGE_BYTES) {
+                        return new KeyRange(key, keys.endExclusive());
+                    }
+                    Bytes value = Bytes.wrap(cursor.value());
+                    page.add(new RawEntry(key, value));
+                    bytes += key.size() + value.size();
+                }
+                return null;
+            }
+        });
+    }
+
+    /**
+     * Writes entries that are keyed by region, without changing any applied index. They become
+     * durable no later than the batches that are committed afterwards.
+     */
+    public void stageRegionState(WriteSet writes) {
+        guard.disableRecovery();
+        engine.change(database -> database.writeWithoutWal(writes));
+    }
+
     /**
      * Reads a range of {@link ColumnFamily#HISTORY} at a single point in time, without filling the
      * block cache.
@@ -612,6 +666,13 @@ public final class ReplicaStorage {
 
     /** Durably deletes the Raft log and the metadata of a replica that has no data. */
     public void discard(RegionId region) {
+        ColumnFamily staged = ColumnFamily.REQUESTS; // by a split that was never committed
+        if (readRegionState(staged, region, entries -> entries.findAny().isPresent())) {
+            WriteSet deletion = new WriteSet();
+            deletion.add(new RangeDeletion(staged, staged.rangeOf(region, KeyRange.ALL)));
+            stageRegionState(deletion);
+            flush();
+        }
         log(region).reset(1);
         log(region).save(HardState.NONE);
         FailPoint.DESTROY_LOG_RESET.reached();

@@ -22,7 +22,7 @@ import org.rocksdb.WriteBatch;
  */
 final class StoreFormat {
     /** Lower numbers belong to unreleased builds. */
-    static final int VERSION = 15;
+    static final int VERSION = 16;
 
     private StoreFormat() {}
 

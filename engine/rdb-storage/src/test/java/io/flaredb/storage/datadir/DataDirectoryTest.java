@@ -123,14 +123,14 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {14, 16})
+    @ValueSource(ints = {15, 17})
     void rejectsOtherFormatsWithoutRewritingTheirFiles(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
         var files = DataDirectory.list(dir, "*");
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 15");
+                "has format " + version + ", but this version of FlareDB supports only format 16");
         assertThat(DataDirectory.list(dir, "*")).containsExactlyInAnyOrderElementsOf(files);
     }
 

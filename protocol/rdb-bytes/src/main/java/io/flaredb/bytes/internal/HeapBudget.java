@@ -4,9 +4,9 @@ package io.flaredb.bytes.internal;
  * Divides the heap among the queues and caches of a store.
  *
  * <p>From a heap of 512 MiB, the budgets total at most seven eighths of it, of which the two for
- * messages are mostly direct memory. The rest is for the state of regions, sessions and
- * connections, for the garbage collector, and for the requests that a full budget still admits to
- * guarantee progress. A new budget must therefore take its share from the others.
+ * messages are mostly direct memory. The rest is for the state of regions and connections, for the
+ * garbage collector, and for the requests that a full budget still admits to guarantee progress. A
+ * new budget must therefore take its share from the others.
  */
 public enum HeapBudget {
     /**
@@ -59,6 +59,9 @@ public enum HeapBudget {
 
     /** The newest changes of watched regions. */
     HISTORY_CACHE(32, 0, 32),
+
+    /** The recently used deduplication records. */
+    SESSION_CACHE(100, 0, 256),
 
     /** The nearest deadlines of keys and leases. */
     EXPIRY_QUEUES(32, 0, 256),

@@ -4,6 +4,7 @@ import com.google.common.base.Suppliers;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupListener;
@@ -54,6 +55,7 @@ public final class PeerRegistry {
     private final long storeId;
     private final RaftHost host;
     private final HistoryRetention historyRetention;
+    private final SessionCache sessionCache;
     private final Consumer<RegionPeer> onChange;
     private final ChecksumWorker checksumWorker;
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
@@ -87,6 +89,7 @@ public final class PeerRegistry {
             long storeId,
             RaftHost host,
             HistoryRetention historyRetention,
+            SessionCache sessionCache,
             TimeSource clock,
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
@@ -98,6 +101,7 @@ public final class PeerRegistry {
         this.host = host;
         this.proposalLimiter = new ProposalLimiter(host.newProposalExecutor());
         this.historyRetention = historyRetention;
+        this.sessionCache = sessionCache;
         this.onChange = onChange;
 
         this.checksumWorker = new ChecksumWorker(loop.scheduler(), engine, onFatal);
@@ -160,6 +164,7 @@ public final class PeerRegistry {
                 proposalLimiter,
                 elapsed,
                 historyRetention,
+                sessionCache,
                 this::onChanged);
     }
 

@@ -5,6 +5,7 @@ import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.restore.RestorePhase;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupState;
@@ -70,6 +71,7 @@ public final class RegionPeer {
             ProposalLimiter limiter,
             ElapsedClock elapsed,
             HistoryRetention historyRetention,
+            SessionCache sessionCache,
             Consumer<RegionPeer> onChange) {
         this.engine = engine;
         this.id = new RegionId(descriptor.getId());
@@ -77,7 +79,8 @@ public final class RegionPeer {
         this.self = self;
         this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
         this.stateMachine =
-                new KvStateMachine(engine.replicas(), id, metadata.view().bounds(), history);
+                new KvStateMachine(
+                        engine.replicas(), id, metadata.view().bounds(), history, sessionCache);
         this.clock = new RegionClock(elapsed);
         this.pins = new SnapshotPins(engine, id, clock);
         this.proposer = new RegionProposer(this, limiter);

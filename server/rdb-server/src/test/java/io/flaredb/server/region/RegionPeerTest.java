@@ -8,6 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
@@ -66,6 +67,7 @@ class RegionPeerTest {
                                 () -> 0,
                                 ServerEnvironment.DEFAULT.newMetricGroup(),
                                 _ -> {}),
+                        new SessionCache(0),
                         _ -> {});
     }
 

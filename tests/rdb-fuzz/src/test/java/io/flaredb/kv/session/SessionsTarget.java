@@ -23,6 +23,7 @@ import java.util.stream.Stream;
  */
 public final class SessionsTarget implements FuzzTarget {
     private static final RegionId REGION = new RegionId(1);
+    private static final SessionKeys KEYS = new SessionKeys(REGION, SessionKeys.FIRST_AREA);
 
     @Override
     public List<byte[]> seeds() {
@@ -48,20 +49,20 @@ public final class SessionsTarget implements FuzzTarget {
         List<byte[]> seeds = new ArrayList<>(results);
         seeds.add(
                 FuzzFields.join(
-                        SessionKeys.clock(REGION),
-                        FuzzFields.u64(9, 1),
-                        SessionKeys.session(REGION, session),
-                        FuzzFields.u64(1, 9, 1_024),
-                        SessionKeys.block(REGION, session, 0),
+                        SessionKeys.summary(REGION),
+                        SessionSummary.EMPTY.encode(),
+                        KEYS.session(session),
+                        FuzzFields.u64(1, 9, 1_024, 0),
+                        KEYS.block(session, 0),
                         block.encode()));
         SessionId owned = session.withOwner(4);
         seeds.add(
                 FuzzFields.join(
-                        SessionKeys.ownerFloor(REGION, 4),
+                        KEYS.ownerFloor(4),
                         FuzzFields.u64(1),
-                        SessionKeys.session(REGION, owned),
-                        FuzzFields.u64(1, 9, 1_024),
-                        SessionKeys.block(REGION, owned, 0),
+                        KEYS.session(owned),
+                        FuzzFields.u64(1, 9, 1_024, 0),
+                        KEYS.block(owned, 0),
                         block.encode()));
         return seeds;
     }
