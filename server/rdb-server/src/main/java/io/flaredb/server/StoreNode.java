@@ -334,6 +334,7 @@ public final class StoreNode implements AutoCloseable {
                         policy,
                         historyRetention,
                         leases,
+                        transactions.lockWaits(),
                         traffic,
                         services,
                         pd,

@@ -42,6 +42,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.ReplicaLifecycle;
 import io.flaredb.server.stall.StallDetector;
 import io.flaredb.server.traffic.TrafficMeter;
+import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.micrometer.core.instrument.Counter;
@@ -87,6 +88,7 @@ record StoreRuntime(
             PolicyFile policy,
             HistoryRetention historyRetention,
             LeaseMonitor leases,
+            LockWaitQueue lockWaits,
             TrafficMeter traffic,
             ServiceDirectory services,
             PdClient pd,
@@ -185,7 +187,7 @@ record StoreRuntime(
                         options.environment().scheduler(),
                         engine,
                         regions,
-                        deadlineSources(engine),
+                        deadlineSources(engine, lockWaits),
                         options.environment().newMetricGroup(),
                         onFatal));
     }
@@ -204,9 +206,12 @@ record StoreRuntime(
         return cache;
     }
 
-    private static List<DeadlineSource> deadlineSources(StorageEngine engine) {
+    private static List<DeadlineSource> deadlineSources(
+            StorageEngine engine, LockWaitQueue lockWaits) {
         return Stream.concat(
-                        Stream.of(new KeyDeadlineSource(engine), new LeaseDeadlineSource(engine)),
+                        Stream.of(
+                                new KeyDeadlineSource(engine, lockWaits),
+                                new LeaseDeadlineSource(engine)),
                         StoreExtension.loadAll().stream().map(each -> each.deadlines(engine)))
                 .toList();
     }

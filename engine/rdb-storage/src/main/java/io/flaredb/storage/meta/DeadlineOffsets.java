@@ -31,6 +31,12 @@ import java.util.function.Predicate;
 public record DeadlineOffsets(NavigableMap<Bytes, Long> byStartKey) {
     public static final DeadlineOffsets NONE = new DeadlineOffsets(new TreeMap<>());
 
+    /**
+     * Pruning is rare, because its search steps over the tombstones of expired keys during the
+     * merge.
+     */
+    private static final int MAX_UNPRUNED = 16;
+
     public DeadlineOffsets {
         NavigableMap<Bytes, Long> changes = new TreeMap<>();
         byStartKey.forEach((start, millis) -> {
@@ -49,6 +55,10 @@ public record DeadlineOffsets(NavigableMap<Bytes, Long> byStartKey) {
      */
     public static DeadlineOffsets ofMerge(
             ApplyState target, ApplyState source, Predicate<KeyRange> hasDeadlines) {
+        boolean prunes =
+                target.deadlineOffsets().byStartKey().size()
+                                + source.deadlineOffsets().byStartKey().size()
+                        >= MAX_UNPRUNED;
         NavigableMap<Bytes, Long> merged = new TreeMap<>();
         for (ApplyState region : List.of(target, source)) {
             long aheadMillis = region.regionTimeMillis() - target.regionTimeMillis();
@@ -56,7 +66,7 @@ public record DeadlineOffsets(NavigableMap<Bytes, Long> byStartKey) {
                     .forEachIn(
                             region.bounds().range(),
                             (part, millis) -> {
-                                if (hasDeadlines.test(part)) {
+                                if (!prunes || hasDeadlines.test(part)) {
                                     merged.put(part.startInclusive(), millis + aheadMillis);
                                 }
                             });

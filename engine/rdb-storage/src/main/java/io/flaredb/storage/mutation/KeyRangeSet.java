@@ -51,6 +51,12 @@ public final class KeyRangeSet {
         return candidate != null && key.compareTo(candidate.getValue()) < 0;
     }
 
+    /** Returns whether this set contains any key of a range that is not empty. */
+    public boolean overlaps(KeyRange range) {
+        var last = endByStart.lowerEntry(endOf(range));
+        return last != null && last.getValue().compareTo(range.startInclusive()) > 0;
+    }
+
     /** Returns the parts of a range that are outside this set, in ascending order. */
     public List<KeyRange> gapsIn(KeyRange range) {
         List<KeyRange> gaps = new ArrayList<>();

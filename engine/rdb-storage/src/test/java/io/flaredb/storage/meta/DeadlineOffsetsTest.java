@@ -8,6 +8,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
 class DeadlineOffsetsTest {
@@ -21,8 +24,21 @@ class DeadlineOffsetsTest {
     }
 
     @Test
-    void mergeDropsTheOffsetsOfRangesWithoutDeadlines() {
-        assertThat(DeadlineOffsets.ofMerge(left, right, range -> range.contains(Bytes.utf8("n"))))
+    void mergeDropsTheOffsetsOfRangesWithoutDeadlinesOnceThereAreMany() {
+        Predicate<KeyRange> hasDeadlines = range -> range.contains(Bytes.utf8("n"));
+        ApplyState fragmented =
+                region(
+                        2,
+                        "",
+                        "m",
+                        100,
+                        offsets(
+                                LongStream.range(10, 30)
+                                        .boxed()
+                                        .collect(Collectors.toMap(i -> "f" + i, i -> i))));
+
+        assertThat(DeadlineOffsets.ofMerge(left, right, hasDeadlines).byStartKey()).hasSize(3);
+        assertThat(DeadlineOffsets.ofMerge(fragmented, right, hasDeadlines))
                 .isEqualTo(offsets(Map.of("m", -53L)));
     }
 

@@ -95,11 +95,12 @@ public final class SnapshotPins {
 
     private synchronized void add(RaftCommand.Cut cut, Pin pin) {
         // The coordinators of different ranges count separately, and users must not block a backup.
-        int limit =
-                cut.handles().stream().anyMatch(SnapshotHandle::privileged)
-                        ? MAX_PINS
-                        : MAX_PINS / 2;
-        if (closed || pins.size() >= limit || pins.containsKey(cut.timestamp())) {
+        List<SnapshotHandle> open = handles();
+        if (closed
+                || pins.size() >= MAX_PINS
+                || cut.handles().stream()
+                        .allMatch(each -> !each.privileged() && each.exceedsLimit(open))
+                || pins.containsKey(cut.timestamp())) {
             pin.view().close();
             return;
         }

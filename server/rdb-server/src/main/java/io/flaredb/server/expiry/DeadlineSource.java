@@ -2,9 +2,12 @@ package io.flaredb.server.expiry;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -44,6 +47,12 @@ public interface DeadlineSource {
 
     /** Returns the command that deletes those of the entries whose deadlines have passed. */
     RaftCommand expire(RegionPeer region, List<Bytes> keys);
+
+    /** Proposes the command that {@link #expire} has returned. */
+    default CompletableFuture<ApplyResult> propose(
+            LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
+        return tenure.propose(command);
+    }
 
     /**
      * Returns whether clients renew the entries. Their expiry is then proposed only after the

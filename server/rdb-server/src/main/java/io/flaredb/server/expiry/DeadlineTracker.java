@@ -127,7 +127,7 @@ final class DeadlineTracker implements AutoCloseable {
             return;
         }
         inFlight.incrementAndGet();
-        tenure.propose(command)
+        source.propose(tenure, due, command)
                 .whenComplete((applied, failure) -> {
                     inFlight.decrementAndGet();
                     if (failure != null) {

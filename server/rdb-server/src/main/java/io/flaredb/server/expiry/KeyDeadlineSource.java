@@ -2,15 +2,19 @@ package io.flaredb.server.expiry;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -21,8 +25,10 @@ public final class KeyDeadlineSource implements DeadlineSource {
     private static final int MAX_PAGE_BYTES = 1 << 20;
 
     private final StorageEngine engine;
+    private final LockWaitQueue lockWaits;
 
-    public KeyDeadlineSource(StorageEngine engine) {
+    public KeyDeadlineSource(StorageEngine engine, LockWaitQueue lockWaits) {
+        this.lockWaits = lockWaits;
         this.engine = engine;
     }
 
@@ -66,6 +72,13 @@ public final class KeyDeadlineSource implements DeadlineSource {
     @Override
     public RaftCommand expire(RegionPeer region, List<Bytes> keys) {
         return new RaftCommand.Expire(keys);
+    }
+
+    @Override
+    public CompletableFuture<ApplyResult> propose(
+            LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
+        return lockWaits.expire(
+                tenure.peer().stateMachine().transactions(), keys, () -> tenure.propose(command));
     }
 
     @Override

@@ -24,7 +24,6 @@ import io.flaredb.storage.mutation.KeyRangeSet;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -43,12 +42,6 @@ import org.jspecify.annotations.Nullable;
  * store for unresponsive. Thread-safe.
  */
 public final class SnapshotCoordinator implements AutoCloseable {
-    private static final int MAX_PER_USER = 16;
-
-    /**
-     * The remaining handles are reserved for administrators, so that users cannot block a backup.
-     */
-    private static final int MAX_FOR_USERS = SnapshotHandle.MAX_OPEN / 2;
 
     private static final Duration RESPONSE_TIME = Duration.ofMillis(400);
     private static final Duration ABANDONED_AFTER = Duration.ofSeconds(3);
@@ -121,10 +114,13 @@ public final class SnapshotCoordinator implements AutoCloseable {
             List<SnapshotHandle> open = new ArrayList<>(first.pins().handles());
             waiting.forEach(open::remove); // a cut in progress has already pinned them
             open.addAll(waiting);
-            if (exceedsLimit(handle, open)) {
+            if (handle.exceedsLimit(open)) {
                 throw new ChangeRejectedException(
                         "too many snapshots are open; the maximum is %d, of which users who are not administrators may have %d each and %d together; close one"
-                                .formatted(SnapshotHandle.MAX_OPEN, MAX_PER_USER, MAX_FOR_USERS),
+                                .formatted(
+                                        SnapshotHandle.MAX_OPEN,
+                                        SnapshotHandle.MAX_PER_USER,
+                                        SnapshotHandle.MAX_FOR_USERS),
                         null);
             }
         }
@@ -154,7 +150,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
         updates.values().removeIf(each -> each.result().isDone() && isAbandoned(each));
         Pending<Boolean> earlier = updates.get(update);
         if (earlier == null
-                && exceedsLimit(handle, updates.keySet().stream().map(Update::handle).toList())) {
+                && handle.exceedsLimit(updates.keySet().stream().map(Update::handle).toList())) {
             throw RegionErrors.serverIsBusy();
         }
         CompletableFuture<Boolean> lost =
@@ -245,18 +241,6 @@ public final class SnapshotCoordinator implements AutoCloseable {
                                             ? ""
                                             : "; the last attempt failed: " + cause));
                 });
-    }
-
-    private static boolean exceedsLimit(SnapshotHandle added, List<SnapshotHandle> existing) {
-        List<String> users =
-                existing.stream()
-                        .filter(each -> !each.privileged())
-                        .map(SnapshotHandle::owner)
-                        .toList();
-        return existing.size() >= SnapshotHandle.MAX_OPEN
-                || (!added.privileged()
-                        && (users.size() >= MAX_FOR_USERS
-                                || Collections.frequency(users, added.owner()) >= MAX_PER_USER));
     }
 
     @CanIgnoreReturnValue

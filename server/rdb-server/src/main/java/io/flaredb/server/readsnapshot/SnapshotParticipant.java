@@ -255,13 +255,14 @@ public final class SnapshotParticipant implements AutoCloseable {
         drains.record(transactionNanos, TimeUnit.NANOSECONDS);
         pauses.record(writeNanos, TimeUnit.NANOSECONDS);
         long nowNanos = threads.nanoTime();
-        nextPauseNanos =
-                nowNanos
-                        + Math.max(
-                                nextPauseNanos - nowNanos,
-                                Math.min(
-                                        transactionNanos * INTERVAL_PER_PAUSE,
-                                        MAX_INTERVAL.toNanos()));
+
+        // The coordinators of all ranges wait for the same time, so that their pauses overlap.
+        if (nowNanos - nextPauseNanos >= 0) {
+            nextPauseNanos =
+                    nowNanos
+                            + Math.min(
+                                    transactionNanos * INTERVAL_PER_PAUSE, MAX_INTERVAL.toNanos());
+        }
     }
 
     /** A region that fails is missing from the response, so the coordinator tries it again. */

@@ -126,7 +126,10 @@ final class WriteHold {
             end(State.CUT);
             List<Supplier<CompletableFuture<?>>> cuts = new ArrayList<>();
             for (HeldRegion each : regions) {
-                CompletableFuture<?> pinned = each.due().thenCompose(_ -> log(each.tenure(), cut));
+                CompletableFuture<?> pinned =
+                        each.due()
+                                .thenCompose(_ -> log(each.tenure(), cut))
+                                .whenComplete((_, _) -> each.hold().resumeReads());
                 each.hold().resumeAfter(() -> each.due().complete(true));
                 cuts.add(() -> {
                     each.hold().end();
@@ -161,6 +164,7 @@ final class WriteHold {
         for (HeldRegion each : regions) {
             if (!each.due().isDone()) {
                 each.due().completeExceptionally(timedOut());
+                each.hold().resumeReads();
             }
             each.hold().end();
         }

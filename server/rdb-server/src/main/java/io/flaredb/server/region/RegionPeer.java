@@ -244,6 +244,13 @@ public final class RegionPeer {
      * @return fails with a {@link RegionException}
      */
     public CompletableFuture<Long> readIndex(Consistency consistency) {
+        CompletableFuture<?> gate = proposer.barrier().readGate();
+        return gate == null
+                ? joinReadIndex(consistency)
+                : gate.thenCompose(_ -> joinReadIndex(consistency));
+    }
+
+    private CompletableFuture<Long> joinReadIndex(Consistency consistency) {
         RaftGroup<ApplyResult> running = group;
         if (running != null && running.canReadLocally()) {
             return CompletableFuture.completedFuture(engine.appliedIndex(id));

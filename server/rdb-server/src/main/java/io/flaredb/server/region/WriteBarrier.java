@@ -22,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class WriteBarrier {
     private final AtomicInteger preparesInFlight = new AtomicInteger();
+    private final AtomicInteger writesInFlight = new AtomicInteger();
+    private final List<CompletableFuture<Boolean>> readGates = new CopyOnWriteArrayList<>();
     private final List<Hold> holds = new CopyOnWriteArrayList<>();
 
     @GuardedBy("this") // bounded by WriteAdmission and by the transaction budget
@@ -33,15 +35,28 @@ public final class WriteBarrier {
      * One snapshot's use of the barrier. From the start, it stops transactions, splits and merges.
      */
     public final class Hold {
+        private final CompletableFuture<Boolean> readGate = new CompletableFuture<>();
         private final AtomicBoolean ending = new AtomicBoolean();
         private volatile boolean pausesWrites;
         private volatile @Nullable Runnable cut;
 
         private Hold() {}
 
-        /** Also queues the other writes. Those in flight may be logged before or after the cut. */
+        /**
+         * Also queues the other writes. Those in flight may precede the cut, so reads wait for
+         * them. A client could otherwise see a write that the snapshot lacks before one that it
+         * contains.
+         */
         public void pauseWrites() {
             pausesWrites = true;
+            readGates.add(readGate);
+            var _ = readGate.thenRun(() -> readGates.remove(readGate));
+            resumeReadsIfDrained();
+        }
+
+        /** Call it when the cut is applied or abandoned. */
+        public void resumeReads() {
+            readGate.complete(true);
         }
 
         /**
@@ -96,7 +111,7 @@ public final class WriteBarrier {
         if (RegionProposer.isPrepare(entry)) {
             return submitPrepare(proposal);
         }
-        if (holds.isEmpty() || !isDelayed(entry)) {
+        if (!isDelayed(entry)) {
             return proposal.get();
         }
         Predicate<Hold> delays =
@@ -105,9 +120,34 @@ public final class WriteBarrier {
                                 || entry
                                         instanceof
                                         RaftCommand.InEpoch(_, RaftCommand.RangeChange _);
-        return holds.stream().anyMatch(delays)
-                ? nextEnd(delays).thenCompose(_ -> submit(entry, proposal))
-                : proposal.get();
+        writesInFlight.incrementAndGet(); // before reading holds; a pause uses the opposite order
+        if (holds.isEmpty() || holds.stream().noneMatch(delays)) {
+            CompletableFuture<ApplyResult> outcome = Futures.started(proposal);
+            var _ = outcome.whenComplete((_, _) -> leave());
+            return outcome;
+        }
+        leave();
+        return nextEnd(delays).thenCompose(_ -> submit(entry, proposal));
+    }
+
+    private void leave() {
+        writesInFlight.decrementAndGet();
+        resumeReadsIfDrained();
+    }
+
+    private void resumeReadsIfDrained() {
+        for (CompletableFuture<Boolean> gate : readGates) {
+            if (writesInFlight.get() == 0) {
+                gate.complete(true);
+            }
+        }
+    }
+
+    /** Returns what a linearizable read must wait for, or null. */
+    @Nullable CompletableFuture<?> readGate() {
+        return readGates.isEmpty()
+                ? null
+                : CompletableFuture.allOf(readGates.toArray(CompletableFuture<?>[]::new));
     }
 
     /**

@@ -140,7 +140,8 @@ final class ReservationHandler {
                                             region.stateMachine().transactions(),
                                             priority,
                                             keys,
-                                            read.retainedBytes())
+                                            read.retainedBytes(),
+                                            mayWrite)
                                     .thenCompose(_ -> awaitEarlierWrites(region, keys));
                         })
                 .whenComplete((_, failure) -> {
@@ -169,13 +170,17 @@ final class ReservationHandler {
     }
 
     /**
-     * Returns whether a transaction must count an update as a conflict, so that it gains priority.
+     * Returns whether a transaction writes a key that an update or an older transaction is about to
+     * write. It then conflicts at once, and thereby gains priority.
      */
-    boolean losesToUpdate(Command command) {
-        return !reservations.isEmpty()
-                && command instanceof Command.Prepare part
+    boolean losesToReservation(RegionPeer region, Command command, WaitPolicy policy) {
+        return command instanceof Command.Prepare part
                 && !part.reportsVersions()
-                && reservations.isHeldExclusively(Footprint.of(part).writtenKeys(), List.of());
+                && (lockWaits.isReservedExclusively(
+                                region.stateMachine().transactions(), part, policy)
+                        || (!reservations.isEmpty()
+                                && reservations.isHeldExclusively(
+                                        Footprint.of(part).writtenKeys(), List.of())));
     }
 
     private static RegionException reservedByUpdate() {

@@ -150,7 +150,7 @@ final class WriteHandler {
                                 id,
                                 0,
                                 (result, _) -> result);
-                if (reservations.losesToUpdate(command)) {
+                if (reservations.losesToReservation(region, command, policy)) {
                     return CompletableFuture.completedFuture(Vote.CONFLICT.result());
                 }
                 return submit(region, target, write, policy, owner, request);

@@ -61,6 +61,7 @@ final class CommitAttempt {
     private long scanDigest;
     private boolean matched = true;
     private boolean needsKeyOrder;
+    private boolean isReserved;
     private Command.@Nullable Decide decision;
 
     CommitAttempt(
@@ -93,6 +94,7 @@ final class CommitAttempt {
                                 : prepareAnchor(part, WaitPolicy.HeldLocks.NONE)
                                         .thenCompose(vote -> onVote(local, part, vote)))
                 .exceptionally(failure -> {
+                    isReserved = Futures.unwrap(failure) instanceof ReservedException;
                     throw withoutEffect(Futures.unwrap(failure));
                 })
                 .thenCompose(result -> {
@@ -185,6 +187,11 @@ final class CommitAttempt {
      */
     boolean needsKeyOrder() {
         return needsKeyOrder;
+    }
+
+    /** Returns whether a reservation has failed the attempt. */
+    boolean isReserved() {
+        return isReserved;
     }
 
     /** Prepares the next region, or returns the result to decide. */
@@ -310,7 +317,8 @@ final class CommitAttempt {
             case FlareDbException _,
                     CrossRegionException _,
                     RaftOutcomeUnknownException _,
-                    SessionExpiredException _ ->
+                    SessionExpiredException _,
+                    ReservedException _ ->
                     RegionErrors.serverIsBusy(Duration.ZERO, reason);
             default -> new CompletionException(cause);
         };

@@ -24,6 +24,10 @@ public record CommitPlan(
         long scanDigest,
         boolean isBatch,
         long priority) {
+    CommitPlan withPriority(long timestamp) {
+        return new CommitPlan(steps, ranges, scanDigest, isBatch, timestamp);
+    }
+
     /** Returns the lowest key or range start. Its region decides the transaction. */
     public Bytes anchor() {
         return firstKeyIn(KeyRange.ALL).orElseThrow();

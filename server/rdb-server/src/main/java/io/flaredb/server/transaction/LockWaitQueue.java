@@ -1,5 +1,6 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -12,13 +13,16 @@ import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.admission.TieredMemoryBudget;
+import io.flaredb.storage.cas.CasStep;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Timer;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -39,7 +43,12 @@ public final class LockWaitQueue {
     private final ScheduledExecutorService thread;
     private final LongSupplier nanoClock;
     private final TieredMemoryBudget budget;
-    private final RequestMemoryBudget reservationBudget;
+
+    // In bytes. They are separate, so that users who may only read cannot displace the others.
+    private final Semaphore writerReservations;
+    private final Semaphore readerReservations;
+
+    private final FinishBatcher finishes;
     private final Duration maxWait;
     private final Timer waitTime;
     private final Counter reservingReads;
@@ -56,7 +65,9 @@ public final class LockWaitQueue {
         this.thread = thread;
         this.nanoClock = nanoClock;
         this.budget = new TieredMemoryBudget(maxBytes - maxBytes / 2);
-        this.reservationBudget = new RequestMemoryBudget(maxBytes / 2);
+        this.writerReservations = new Semaphore((int) (maxBytes / 4));
+        this.readerReservations = new Semaphore((int) (maxBytes / 4));
+        this.finishes = new FinishBatcher(thread);
         this.maxWait = maxWait;
         this.waitTime =
                 metrics.timer(
@@ -78,6 +89,12 @@ public final class LockWaitQueue {
             Command command,
             WaitPolicy policy,
             Supplier<CompletableFuture<R>> proposal) {
+        if (command instanceof Command.Finish finish
+                && finish.commit()
+                && !queues.containsKey(table)) {
+            return finishes.add(table, proposal);
+        }
+        finishes.flush(table);
         if (command instanceof Command.Decide
                 || (command instanceof Command.Prepare retry && table.part(retry.id()) != null)) {
             return proposal.get(); // the transaction already has its locks
@@ -95,6 +112,35 @@ public final class LockWaitQueue {
                         Futures.unwrap(failure) instanceof BlockedException
                                 ? enqueue(table, command, policy, proposal)
                                 : CompletableFuture.failedFuture(failure));
+    }
+
+    /** Returns whether an older transaction expects to write one of a command's keys. */
+    public boolean isReservedExclusively(
+            TransactionTable table, Command command, WaitPolicy policy) {
+        RegionWaitQueue queue = queues.get(table);
+        return queue != null
+                && queue.conflictOf(command, policy) == ReadReservations.Conflict.EXCLUSIVE;
+    }
+
+    /**
+     * Proposes the expiry of keys once they are not reserved. It never fails without trying the
+     * proposal.
+     */
+    public <R> CompletableFuture<R> expire(
+            TransactionTable table, List<Bytes> keys, Supplier<CompletableFuture<R>> proposal) {
+        RegionWaitQueue queue = queues.get(table);
+        if (queue == null) {
+            return proposal.get();
+        }
+        Command deletion =
+                new Command.CasBatch(keys.stream().<CasStep>map(CasStep.Remove::new).toList());
+        return !queue.delays(deletion, WaitPolicy.DEFAULT)
+                ? proposal.get()
+                : enqueue(table, deletion, WaitPolicy.DEFAULT, proposal)
+                        .exceptionallyCompose(failure ->
+                                Futures.unwrap(failure) instanceof BlockedException
+                                        ? proposal.get()
+                                        : CompletableFuture.failedFuture(failure));
     }
 
     /**
@@ -131,8 +177,11 @@ public final class LockWaitQueue {
             TransactionTable table,
             TransactionPriority priority,
             Footprint footprint,
-            int sizeBytes) {
-        if (!reservationBudget.tryReserve(sizeBytes)) {
+            int sizeBytes,
+            boolean mayWrite) {
+        Semaphore memory = mayWrite ? writerReservations : readerReservations;
+        int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
+        if (!memory.tryAcquire(waitingBytes)) {
             return CompletableFuture.completedFuture(false); // the read proceeds without priority
         }
         reservingReads.increment();
@@ -144,12 +193,13 @@ public final class LockWaitQueue {
                         footprint,
                         keys,
                         sizeBytes,
+                        memory,
                         nanoClock.getAsLong(),
                         new CompletableFuture<>());
         if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(read))) {
             read.granted().completeExceptionally(new BlockedException());
         }
-        return read.granted().whenComplete((_, _) -> reservationBudget.release(sizeBytes));
+        return read.granted().whenComplete((_, _) -> memory.release(waitingBytes));
     }
 
     private <R> CompletableFuture<R> enqueue(
@@ -166,6 +216,7 @@ public final class LockWaitQueue {
 
     private <R> CompletableFuture<R> enqueue(
             TransactionTable table, LockWaiter<R> waiter, int sizeBytes) {
+        finishes.flush(table);
         // The writes that wait for a reservation must not keep its owner from committing.
         RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, waiter.policy.priority() != 0);
         if (reserved == null) {
@@ -185,7 +236,7 @@ public final class LockWaitQueue {
                 _ ->
                         new RegionWaitQueue(
                                 table,
-                                new ReadReservations(reservationBudget),
+                                new ReadReservations(),
                                 thread,
                                 nanoClock,
                                 maxWait,

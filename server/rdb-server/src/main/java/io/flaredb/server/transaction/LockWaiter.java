@@ -16,8 +16,6 @@ final class LockWaiter<R> {
     /** Lets a transaction that has already been decided release its locks. */
     private static final Duration PARALLEL_WAIT = Duration.ofMillis(20);
 
-    private static final Duration RESERVATION_WAIT_WITH_LOCKS = Duration.ofMillis(50);
-
     /**
      * An extension blocks commands without a lock, so only another log entry shows when they may
      * run.
@@ -63,7 +61,7 @@ final class LockWaiter<R> {
         return !running && !result.isDone();
     }
 
-    /** Also follows a write that has timed out, so that its retry finds the keys free. */
+    /** Also follows a prepare that cannot wait, so that its retry finds the keys free. */
     void checkReservations(ReadReservations reservations, long nowNanos) {
         if (command == null || !(isWaiting() || delayedByReservation)) {
             return;
@@ -77,6 +75,9 @@ final class LockWaiter<R> {
         ReadReservations.Conflict conflict = reservations.conflictOf(footprint, policy.priority());
         delayedByReservation = conflict != ReadReservations.Conflict.NONE;
         delayedByReader |= conflict == ReadReservations.Conflict.SHARED;
+        if (delayedByReservation && policy.held() != WaitPolicy.HeldLocks.NONE) {
+            result.completeExceptionally(new ReservedException());
+        }
     }
 
     /** After readers have delayed a write, they cannot reserve its keys for the same time again. */
@@ -87,13 +88,8 @@ final class LockWaiter<R> {
     }
 
     boolean hasTimedOut(Duration maxWait, long nowNanos) {
-        if (policy.held() == WaitPolicy.HeldLocks.ANY_KEYS) {
-            return nowNanos - startNanos > PARALLEL_WAIT.toNanos();
-        }
-        return delayedByReservation
-                ? policy.held() == WaitPolicy.HeldLocks.LOWER_KEYS
-                        && nowNanos - startNanos > RESERVATION_WAIT_WITH_LOCKS.toNanos()
-                : nowNanos - delayedUntilNanos > maxWait.toNanos();
+        Duration limit = policy.held() == WaitPolicy.HeldLocks.ANY_KEYS ? PARALLEL_WAIT : maxWait;
+        return !delayedByReservation && nowNanos - delayedUntilNanos > limit.toNanos();
     }
 
     boolean isDue(long nowNanos) {

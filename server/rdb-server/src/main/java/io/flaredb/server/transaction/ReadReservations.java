@@ -1,18 +1,19 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.transaction.Footprint;
-import io.flaredb.kv.transaction.LockSet;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
-import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -28,7 +29,8 @@ final class ReadReservations {
     /** The longest time for which reservations delay a write. */
     static final Duration MAX_DURATION = Duration.ofSeconds(2);
 
-    private static final int MAX_TRANSACTIONS = 256;
+    private static final int MAX_TRANSACTIONS = 256; // per budget
+    private static final int READ_OVERHEAD_BYTES = 128;
 
     /** The weakest kind of reservation that a write conflicts with. */
     enum Conflict {
@@ -38,23 +40,33 @@ final class ReadReservations {
     }
 
     private static final class Reservation {
-        final LockSet shared = new LockSet();
-        final LockSet exclusive = new LockSet();
-        final List<Integer> sizes = new ArrayList<>();
+        final KeyRangeSet shared = new KeyRangeSet();
+        final KeyRangeSet exclusive = new KeyRangeSet();
+        final Semaphore budget;
+        int sizeBytes;
         long expiresAtNanos;
         @Nullable UUID preparedAs;
 
+        Reservation(Semaphore budget) {
+            this.budget = budget;
+        }
+
         boolean conflictsWith(Footprint write) {
-            return shared.conflictsWith(write) || exclusive.conflictsWith(write);
+            return isWritten(shared, write) || isWritten(exclusive, write);
         }
     }
 
-    private final RequestMemoryBudget budget;
-    private final NavigableMap<Long, Reservation> byPriority = new TreeMap<>();
-
-    ReadReservations(RequestMemoryBudget budget) {
-        this.budget = budget;
+    private static boolean isWritten(KeyRangeSet reserved, Footprint write) {
+        return overlaps(
+                reserved, write.writtenKeys(), write.writesRanges() ? write.ranges() : List.of());
     }
+
+    private static boolean overlaps(KeyRangeSet reserved, List<Bytes> keys, List<KeyRange> ranges) {
+        return keys.stream().anyMatch(reserved::contains)
+                || ranges.stream().anyMatch(reserved::overlaps);
+    }
+
+    private final NavigableMap<Long, Reservation> byPriority = new TreeMap<>();
 
     synchronized boolean isEmpty() {
         return byPriority.isEmpty();
@@ -62,16 +74,25 @@ final class ReadReservations {
 
     /** Adds a read to a transaction's reservation, and restarts its duration. */
     synchronized void add(
-            TransactionPriority priority, Footprint read, int sizeBytes, long nowNanos) {
-        if ((byPriority.size() == MAX_TRANSACTIONS
-                        && !byPriority.containsKey(priority.getTimestamp()))
-                || !budget.tryReserve(sizeBytes)) {
+            TransactionPriority priority,
+            Footprint read,
+            int readBytes,
+            Semaphore budget,
+            long nowNanos) {
+        if (!byPriority.containsKey(priority.getTimestamp())
+                && byPriority.values().stream().filter(each -> each.budget == budget).count()
+                        >= MAX_TRANSACTIONS) {
             return;
         }
         Reservation reservation =
-                byPriority.computeIfAbsent(priority.getTimestamp(), _ -> new Reservation());
-        (priority.getExclusive() ? reservation.exclusive : reservation.shared).add(read);
-        reservation.sizes.add(sizeBytes);
+                byPriority.computeIfAbsent(priority.getTimestamp(), _ -> new Reservation(budget));
+        int sizeBytes = readBytes + READ_OVERHEAD_BYTES;
+        if (reservation.budget.tryAcquire(sizeBytes)) {
+            reservation.sizeBytes += sizeBytes;
+            KeyRangeSet keys = priority.getExclusive() ? reservation.exclusive : reservation.shared;
+            read.readKeys().forEach(key -> keys.add(new KeyRange(key, key.next())));
+            read.ranges().forEach(keys::add);
+        }
         reservation.preparedAs = null;
         reservation.expiresAtNanos =
                 nowNanos
@@ -92,10 +113,10 @@ final class ReadReservations {
     synchronized Conflict conflictOf(Footprint write, long priority) {
         Conflict conflict = Conflict.NONE;
         for (Reservation each : olderThan(priority)) {
-            if (each.shared.conflictsWith(write)) {
+            if (isWritten(each.shared, write)) {
                 return Conflict.SHARED;
             }
-            if (each.exclusive.conflictsWith(write)) {
+            if (isWritten(each.exclusive, write)) {
                 conflict = Conflict.EXCLUSIVE;
             }
         }
@@ -104,9 +125,8 @@ final class ReadReservations {
 
     /** Returns whether an older transaction expects to write what a read would return. */
     synchronized boolean excludes(Footprint read, long priority) {
-        var asWrite =
-                new Footprint(List.of(), read.readKeys(), read.ranges(), /* writesRanges= */ true);
-        return olderThan(priority).stream().anyMatch(each -> each.exclusive.conflictsWith(asWrite));
+        return olderThan(priority).stream()
+                .anyMatch(each -> overlaps(each.exclusive, read.readKeys(), read.ranges()));
     }
 
     /** Returns whether the reservation of one transaction conflicts with a write. */
@@ -137,7 +157,7 @@ final class ReadReservations {
         for (Iterator<Reservation> all = candidates.iterator(); all.hasNext(); ) {
             Reservation each = all.next();
             if (hasEnded.test(each)) {
-                each.sizes.forEach(budget::release);
+                each.budget.release(each.sizeBytes);
                 all.remove();
             }
         }

@@ -15,6 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -37,6 +38,7 @@ final class RegionWaitQueue {
             Footprint footprint,
             LockSet keys,
             int sizeBytes,
+            Semaphore budget,
             long startNanos,
             CompletableFuture<Boolean> granted) {
         long runStartNanos() {
@@ -80,9 +82,14 @@ final class RegionWaitQueue {
      */
     boolean delays(Command command, WaitPolicy policy) {
         return (command instanceof Command.Prepare && (isContended || policy.priority() != 0))
-                || (!reservations.isEmpty()
-                        && reservations.conflictOf(Footprint.of(command), policy.priority())
-                                != ReadReservations.Conflict.NONE);
+                || conflictOf(command, policy) != ReadReservations.Conflict.NONE;
+    }
+
+    /** Any thread. */
+    ReadReservations.Conflict conflictOf(Command command, WaitPolicy policy) {
+        return reservations.isEmpty()
+                ? ReadReservations.Conflict.NONE
+                : reservations.conflictOf(Footprint.of(command), policy.priority());
     }
 
     void add(LockWaiter<?> waiter) {
@@ -224,7 +231,8 @@ final class RegionWaitQueue {
             read.granted().completeExceptionally(new BlockedException());
         } else if (!reservations.excludes(read.footprint(), read.priority().getTimestamp())
                 && waiters.stream().noneMatch(write -> precedes(write, read, nowNanos))) {
-            reservations.add(read.priority(), read.footprint(), read.sizeBytes(), nowNanos);
+            reservations.add(
+                    read.priority(), read.footprint(), read.sizeBytes(), read.budget(), nowNanos);
             read.granted().complete(true);
         }
     }

@@ -29,7 +29,9 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -41,6 +43,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TransactionCoordinator implements AutoCloseable {
     private static final Duration SWEEP_INTERVAL = Duration.ofMillis(250);
+    private static final Duration RESERVED_BACKOFF = Duration.ofMillis(5);
 
     /** The approximate heap overhead of a step and its lock. */
     private static final int STEP_OVERHEAD_BYTES = 192;
@@ -175,7 +178,13 @@ public final class TransactionCoordinator implements AutoCloseable {
         }
         CompletableFuture<CommandResult> outcome = new CompletableFuture<>();
         // A fallback would end the reservations of a transaction with priority.
-        Futures.started(() -> run(plan, anchor, plan.priority() == 0, outcome))
+        Futures.started(() ->
+                        run(
+                                plan,
+                                anchor,
+                                plan.priority() == 0,
+                                loop.scheduler().nanoTime(),
+                                outcome))
                 .whenComplete((_, failure) -> {
                     reserved.release(retainedBytes);
                     if (failure != null) {
@@ -192,6 +201,7 @@ public final class TransactionCoordinator implements AutoCloseable {
             CommitPlan plan,
             RegionWriter anchor,
             boolean tryParallel,
+            long startNanos,
             CompletableFuture<CommandResult> outcome) {
         UUID id = new UUID(idPrefix, lastId.incrementAndGet());
         CommitAttempt attempt = new CommitAttempt(id, plan, anchor, preparer, cluster);
@@ -204,7 +214,17 @@ public final class TransactionCoordinator implements AutoCloseable {
                         // With a new ID, because a delayed abort could otherwise release the new
                         // locks.
                         fallbacks.increment();
-                        return run(plan, anchor, false, outcome);
+                        return run(plan, anchor, false, startNanos, outcome);
+                    }
+                    if (attempt.isReserved()) {
+                        return priorityAfterBackoff(plan, startNanos)
+                                .thenCompose(priority ->
+                                        run(
+                                                plan.withPriority(priority),
+                                                anchor,
+                                                false,
+                                                startNanos,
+                                                outcome));
                     }
                     counterOf(result).increment();
                     if (failure == null) {
@@ -215,6 +235,32 @@ public final class TransactionCoordinator implements AutoCloseable {
                     return finished;
                 })
                 .thenCompose(finished -> finished);
+    }
+
+    /**
+     * A commit without priority gets one, so that it waits only for the transactions that have one
+     * now.
+     */
+    private CompletableFuture<Long> priorityAfterBackoff(CommitPlan plan, long startNanos) {
+        long waitedNanos = loop.scheduler().nanoTime() - startNanos;
+        long first = WaitPolicy.FIRST.priority();
+        if (waitedNanos >= ReadReservations.MAX_DURATION.toNanos()) {
+            return CompletableFuture.completedFuture(first);
+        }
+        CompletableFuture<Long> priority =
+                plan.priority() == 0
+                        ? cluster.timestamp().exceptionally(_ -> first)
+                        : CompletableFuture.completedFuture(plan.priority());
+        Executor later =
+                task ->
+                        thread.schedule(
+                                task,
+                                RESERVED_BACKOFF.toNanos() + waitedNanos / 4,
+                                TimeUnit.NANOSECONDS);
+        return priority.thenApplyAsync(value -> value, later)
+                .exceptionally(closed -> {
+                    throw RegionErrors.serverIsBusy();
+                });
     }
 
     private Counter counterOf(@Nullable CommandResult result) {
@@ -232,6 +278,10 @@ public final class TransactionCoordinator implements AutoCloseable {
                         () -> preparer.prepare(participant.region(), part, participant::writeOnce))
                 .thenApply(Vote::toResponse)
                 .exceptionallyCompose(failure -> {
+                    if (Futures.unwrap(failure) instanceof ReservedException) {
+                        return CompletableFuture.completedFuture(
+                                TxnPrepareResponse.newBuilder().setReserved(true).build());
+                    }
                     ServerIsBusy busy = Vote.busyReason(failure);
                     return busy == null
                             ? CompletableFuture.failedFuture(failure)

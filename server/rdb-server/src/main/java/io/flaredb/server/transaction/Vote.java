@@ -22,8 +22,11 @@ public record Vote(CommandResult result, long scanDigest) {
     public static final Vote CONFLICT =
             new Vote(new CommandResult.Prepared(false, List.of(), List.of()), 0);
 
-    /** Decodes a response, or throws its ServerIsBusy. */
+    /** Decodes a response, or throws its failure. */
     static Vote of(TxnPrepareResponse response) {
+        if (response.getReserved()) {
+            throw new ReservedException();
+        }
         if (response.hasBusy()) {
             throw new RegionException(
                     RegionError.newBuilder().setServerIsBusy(response.getBusy()).build());

@@ -9,17 +9,15 @@ public record WaitPolicy(HeldLocks held, long priority) {
     /** For a plain write. */
     public static final WaitPolicy DEFAULT = new WaitPolicy(HeldLocks.NONE, 0);
 
-    /** For an update that has reserved its key itself. */
+    /** Ignores all reservations. */
     public static final WaitPolicy FIRST = new WaitPolicy(HeldLocks.NONE, Long.MIN_VALUE);
 
     /** The locks that a transaction holds in other regions while it waits. */
     public enum HeldLocks {
         NONE,
-        /**
-         * It waits only briefly for a reservation, whose owner may be waiting to read those keys.
-         */
+        /** It waits for locks, but not for reservations. */
         LOWER_KEYS,
-        /** It waits only briefly at all, because any wait could be part of a cycle. */
+        /** It waits only briefly for locks, because any wait could be part of a cycle. */
         ANY_KEYS
     }
 }

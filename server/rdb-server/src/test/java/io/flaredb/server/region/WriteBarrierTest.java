@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import java.util.ArrayList;
@@ -46,6 +47,21 @@ class WriteBarrierTest {
                         Bytes.EMPTY));
         hold.end();
         assertThat(log).containsExactly("renewal", "put");
+    }
+
+    @Test
+    void readsWaitOnlyForTheWritesThatWereInFlightAtThePause() {
+        CompletableFuture<ApplyResult> slow = new CompletableFuture<>();
+        var _ = barrier.submit(new RaftCommand.Write(PUT), () -> slow);
+        var _ = pause();
+        submit("queued", PUT);
+        CompletableFuture<?> read = barrier.readGate();
+        assertThat(read).isNotDone();
+
+        slow.complete(new ApplyResult.Done());
+
+        assertThat(read).isCompleted();
+        assertThat(barrier.readGate()).isNull();
     }
 
     @Test

@@ -4,9 +4,13 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -105,6 +109,44 @@ class SimulatedCommitsTest extends SimulatedScenario {
                         }
                         assertThat(version("z") - before).isGreaterThan(15);
                     }
+                });
+    }
+
+    @Test
+    void readerThatRotatesOverRegionsCannotStarveACommit() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "x", "y", "z");
+                    complete(reserve("x", 1, 1_500, false));
+                    var commit = commit("a", "x", "y", "z");
+                    for (String key : "y z x y z".split(" ")) {
+                        cluster.world.run(SECOND);
+                        var _ = reserve(key, 1, 1_500, false);
+                    }
+                    assertThat(commit).isCompleted();
+                });
+    }
+
+    @Test
+    void reservedKeyExpiresAfterItsReservation() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(
+                            leaderOf("a")
+                                    .propose(
+                                            new RaftCommand.Write(
+                                                    new Command.CasPut(
+                                                            Bytes.utf8("a"),
+                                                            Bytes.EMPTY,
+                                                            new ExpiryChange.After(500)))));
+                    complete(reserve("a", 1, 2_000, false));
+                    cluster.world.run(3 * SECOND / 2);
+                    assertThat(version("a")).isOne();
+                    cluster.world.run(SECOND);
+                    assertThat(version("a")).isZero();
                 });
     }
 }

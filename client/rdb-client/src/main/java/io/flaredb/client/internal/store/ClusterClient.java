@@ -107,7 +107,7 @@ public interface ClusterClient extends AutoCloseable {
     <Q, R> CompletableFuture<R> sendByKey(KvMethod<Q, R> method, Q request, Deadline deadline);
 
     /**
-     * Like {@link #sendByKey}, but fails with {@link
+     * Like {@link #sendByKey} for a write, but fails with {@link
      * io.flaredb.client.internal.spi.CrossRegionException} unless the key's region has exactly this
      * range.
      */

@@ -216,7 +216,11 @@ public final class TransactionRunner {
 
     private static RetryableException conflict(CommitRequest request, PriorityTracker priority) {
         priority.onConflict(request);
-        return new RetryableException("the transaction kept conflicting with other writes");
+        String message = "the transaction kept conflicting with other writes";
+        // Others may be waiting for its reservations.
+        return priority.timestamp() == 0
+                ? new RetryableException(message)
+                : RetryableException.withoutBackoff(message);
     }
 
     static UnavailableException timedOut(Deadline deadline) {
