@@ -54,6 +54,7 @@ import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.RocksStatistic;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
@@ -162,7 +163,11 @@ public final class StoreNode implements AutoCloseable {
                         "flaredb.reads.expensive",
                         "Expensive reads that are running or waiting for their turn",
                         readPool::expensiveReads);
-        this.writeThrottle = new WriteThrottle(scheduler, options.environment().newMetricGroup());
+        this.writeThrottle =
+                new WriteThrottle(
+                        scheduler,
+                        () -> engine.statistic(RocksStatistic.LEVEL0_FILES),
+                        options.environment().newMetricGroup());
         this.writeAdmission = new WriteAdmission(engine, writeThrottle, HeapBudget.WRITES.bytes());
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
         this.historyRetention =
@@ -654,19 +659,25 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Prepares for shutdown. New writes are rejected with {@code ServerIsBusy} until leadership has
-     * moved, and then with {@code NotLeader}. The method waits up to one election timeout for the
-     * leadership transfers, and up to 10 s for in-flight writes. A store that has failed skips both
-     * waits. Idempotent.
+     * Prepares for shutdown. It first aborts the additions of replicas, which would prevent the
+     * transfers. New writes are rejected with {@code ServerIsBusy} until leadership has moved, and
+     * then with {@code NotLeader}. The method waits up to one election timeout for the leadership
+     * transfers, and up to 10 s for in-flight writes. A store that has failed skips both waits.
+     * Idempotent.
      */
     public void drain() {
         snapshots.close();
-        writeAdmission.close();
         StoreRuntime current = runtime;
         if (current == null || failed || drained) {
+            writeAdmission.close();
             return;
         }
         drained = true;
+        await(
+                "aborting new replicas",
+                current.abortAdditions(),
+                options.electionTimeout().multipliedBy(3));
+        writeAdmission.close();
         awaitBriefly("logging the region time", current.expiry().tickAll());
         awaitBriefly("leadership transfer", current.transferAllLeadership());
         long deadlineNanos = scheduler.nanoTime() + STOP_GRACE.toNanos();
@@ -680,8 +691,12 @@ public final class StoreNode implements AutoCloseable {
     }
 
     private void awaitBriefly(String step, Future<?> done) {
+        await(step, done, options.electionTimeout());
+    }
+
+    private static void await(String step, Future<?> done, Duration timeout) {
         try {
-            Uninterruptibles.getUninterruptibly(done, options.electionTimeout());
+            Uninterruptibles.getUninterruptibly(done, timeout);
         } catch (ExecutionException | TimeoutException e) {
             log.info("{} did not complete for all regions: {}", step, e.toString());
         }

@@ -7,6 +7,7 @@ import io.flaredb.kv.session.SessionCache;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AllocateSplitRequest;
 import io.flaredb.proto.pd.AllocateSplitResponse;
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -178,6 +179,10 @@ record StoreRuntime(
                         options.environment().scheduler(),
                         engine,
                         host,
+                        () ->
+                                regions.all().stream()
+                                        .anyMatch(
+                                                region -> !region.unresponsivePeerIds().isEmpty()),
                         options.heartbeatInterval().dividedBy(2),
                         options.environment().meterRegistry()),
                 stallDetector,
@@ -256,6 +261,16 @@ record StoreRuntime(
         rangeChanges.start();
         heartbeats.start(heartbeatTask);
         compactor.start();
+    }
+
+    CompletableFuture<?> abortAdditions() {
+        return CompletableFuture.allOf(
+                regions.all().stream()
+                        .map(region ->
+                                region.<CompletableFuture<?>>query(
+                                        RaftGroup::abortAdditions,
+                                        CompletableFuture.completedFuture(true)))
+                        .toArray(CompletableFuture<?>[]::new));
     }
 
     /** Transfers leadership of all replicated regions to other stores. */

@@ -383,6 +383,11 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         return transfer(null);
     }
 
+    @Override
+    public CompletableFuture<?> abortAdditions() {
+        return additions().abort();
+    }
+
     private CompletableFuture<Void> transfer(@Nullable RaftPeer to) {
         Node running = node;
         if (running == null) {

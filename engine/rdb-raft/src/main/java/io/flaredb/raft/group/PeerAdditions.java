@@ -1,5 +1,6 @@
 package io.flaredb.raft.group;
 
+import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.NotCaughtUpException;
 import io.flaredb.raft.RaftPeer;
 import java.util.List;
@@ -17,13 +18,16 @@ import java.util.function.Supplier;
 final class PeerAdditions {
     private final List<Long> joiningStores = new CopyOnWriteArrayList<>();
     private volatile boolean suspended;
+    private volatile boolean aborted;
 
     /** Starts the configuration change that adds the peer, unless additions are suspended. */
     CompletableFuture<Void> begin(RaftPeer peer, Supplier<CompletableFuture<Void>> change) {
-        if (suspended) {
+        if (suspended || aborted) {
             return CompletableFuture.failedFuture(
                     new NotCaughtUpException(
-                            "peer " + peer + " cannot catch up because the leader is unreachable"));
+                            "peer "
+                                    + peer
+                                    + " cannot catch up because the leader is unreachable or stopping"));
         }
         Long store = peer.storeId();
         CompletableFuture<Void> added = change.get();
@@ -39,12 +43,20 @@ final class PeerAdditions {
         suspended = value;
     }
 
+    /** Suspends additions for good, and completes when none is pending. */
+    CompletableFuture<?> abort() {
+        aborted = true;
+        return isPending()
+                ? Futures.poll(() -> !isPending())
+                : CompletableFuture.completedFuture(true);
+    }
+
     boolean isPending() {
         return !joiningStores.isEmpty();
     }
 
     /** Returns whether the group must not send requests to the store. */
     boolean blocks(long storeId) {
-        return suspended && joiningStores.contains(storeId);
+        return (suspended || aborted) && joiningStores.contains(storeId);
     }
 }

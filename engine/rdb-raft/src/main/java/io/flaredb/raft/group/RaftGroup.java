@@ -197,6 +197,12 @@ public interface RaftGroup<R> extends AutoCloseable {
     CompletableFuture<Void> transferLeadership();
 
     /**
+     * Makes the pending and all later additions of peers fail, because they prevent a transfer. The
+     * future completes when none is pending, within two election timeouts.
+     */
+    CompletableFuture<?> abortAdditions();
+
+    /**
      * Stops this replica and waits for the shutdown to finish. The replica transfers leadership if
      * possible, applies the committed entries and fails pending proposals. It remains a member of
      * the group. This method is idempotent.

@@ -63,12 +63,13 @@ public final class RocksOptionsFactory implements AutoCloseable {
     private static final long GIB = 1024 * MIB;
 
     /**
-     * RocksDB's default thresholds for stopping writes. The slowdown thresholds (by default 20
-     * files and 64 GiB) are raised to the same values. Writes here never wait inside RocksDB (see
-     * {@link WriteStallRetry}), and a slowdown admits only writers that do. It would therefore
-     * block any write above a few KiB like a full stop, and for longer.
+     * The thresholds for stopping writes. RocksDB's default of 36 files leaves leaders too little
+     * time to slow bulk writes down. The slowdown thresholds (by default 20 files and 64 GiB) are
+     * raised to the same values. Writes here never wait inside RocksDB (see {@link
+     * WriteStallRetry}), and a slowdown admits only writers that do. It would therefore block any
+     * write above a few KiB like a full stop, and for longer.
      */
-    private static final int LEVEL_0_STOP_FILES = 36;
+    private static final int LEVEL_0_STOP_FILES = 64;
 
     /** The stop threshold on a small or nearly full disk. */
     static final int MIN_LEVEL_0_STOP_FILES = 6;

@@ -462,7 +462,7 @@ public final class RocksStore implements AutoCloseable {
 
     /**
      * Compacts a deleted range. Otherwise, SST files ingested into that range would land on level
-     * 0, above the deletion, where 36 files cause a write stall. Blocks while the deleted data is
+     * 0, above the deletion, where many files cause a write stall. Blocks while the deleted data is
      * read. A failure is only logged, because it affects only performance.
      */
     public void compact(ColumnFamily family, KeyRange range) {

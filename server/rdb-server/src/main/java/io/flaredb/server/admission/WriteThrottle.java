@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -48,10 +49,11 @@ public final class WriteThrottle implements AutoCloseable {
 
     private final LoadingCache<WindowKey, CongestionWindow> windows;
     private final Timer timer;
+    private final CompactionBackpressure backpressure;
     private final MetricGroup metrics;
     private final Counter rejections;
 
-    public WriteThrottle(TaskScheduler scheduler, MetricGroup metrics) {
+    public WriteThrottle(TaskScheduler scheduler, LongSupplier level0Files, MetricGroup metrics) {
         CacheLoader<Object, CongestionWindow> newWindow =
                 CacheLoader.from(() ->
                         new CongestionWindow(TARGET_DELAY, MAX_WINDOW_BYTES, scheduler::nanoTime));
@@ -60,6 +62,7 @@ public final class WriteThrottle implements AutoCloseable {
                         .expireAfterAccess(Duration.ofMinutes(10))
                         .build(newWindow);
         this.timer = new Timer(scheduler.newSerialExecutor("write-throttle"));
+        this.backpressure = new CompactionBackpressure(level0Files, timer);
         this.metrics = metrics;
         this.rejections =
                 metrics.counter(
@@ -98,9 +101,20 @@ public final class WriteThrottle implements AutoCloseable {
                         throw RegionErrors.serverIsBusy(
                                 BACKOFF, "writes arrive faster than the region can commit them");
                     }
-                    return Futures.started(proposal)
+                    return startAfter(backpressure.delayNanos(), proposal)
                             .whenComplete((_, failure) -> permit.complete(failure == null));
                 });
+    }
+
+    /** The write holds its permit during the delay, so the window shrinks. */
+    private <R> CompletableFuture<R> startAfter(
+            long delayNanos, Supplier<CompletableFuture<R>> proposal) {
+        if (delayNanos == 0) {
+            return Futures.started(proposal);
+        }
+        CompletableFuture<Boolean> due = new CompletableFuture<>();
+        var _ = timer.after(delayNanos, () -> due.complete(true));
+        return due.thenCompose(_ -> proposal.get());
     }
 
     private CongestionWindow windowOf(Region region, int sizeBytes) {

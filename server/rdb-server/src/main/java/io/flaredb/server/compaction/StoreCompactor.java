@@ -14,6 +14,7 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,6 +48,7 @@ public final class StoreCompactor implements AutoCloseable {
 
     private final StorageEngine engine;
     private final RaftHost host;
+    private final BooleanSupplier hasAbsentFollower;
     private final Duration tick;
     private final Counter reclaimedBytes;
     private final SpaceReclaimer reclaimer;
@@ -72,6 +74,7 @@ public final class StoreCompactor implements AutoCloseable {
             TaskScheduler scheduler,
             StorageEngine engine,
             RaftHost host,
+            BooleanSupplier hasAbsentFollower,
             Duration tick,
             MeterRegistry metrics) {
         this.reclaimedBytes =
@@ -82,6 +85,7 @@ public final class StoreCompactor implements AutoCloseable {
         this.thread = scheduler.newSerialExecutor("store-compactor");
         this.engine = engine;
         this.host = host;
+        this.hasAbsentFollower = hasAbsentFollower;
         this.tick = tick;
         this.reclaimer = engine.newSpaceReclaimer();
     }
@@ -131,9 +135,14 @@ public final class StoreCompactor implements AutoCloseable {
             long before = reclaimer.logBytes();
             reclaimer.reclaimLogSpace();
             countReclaimed(before - reclaimer.logBytes());
-        } else if (compactLogs()) {
+        } else if (!keepsLogsForFollower() && compactLogs()) {
             logRoundsLeft--;
         }
+    }
+
+    /** A node that is only restarting would otherwise need a copy of each region. */
+    private boolean keepsLogsForFollower() {
+        return engine.replicas().hasAmpleSpace() && hasAbsentFollower.getAsBoolean();
     }
 
     /** Runs one round, and returns false if it must be repeated later. */

@@ -33,7 +33,9 @@ class WriteAdmissionTest {
         try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
                 WriteThrottle throttle =
                         new WriteThrottle(
-                                TaskScheduler.SYSTEM, ServerEnvironment.DEFAULT.newMetricGroup())) {
+                                TaskScheduler.SYSTEM,
+                                () -> 0,
+                                ServerEnvironment.DEFAULT.newMetricGroup())) {
             node.join(
                     FakePdClient.ofKeysFrom(ByteString.EMPTY),
                     FakeClusterClient.of(node),

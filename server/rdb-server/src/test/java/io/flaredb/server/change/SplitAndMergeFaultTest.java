@@ -272,6 +272,17 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
     }
 
     @Test
+    void stoppingLeaderAbandonsAJoiningReplicaAndTransfersItsLeadership() {
+        var _ = beginAddingReplica();
+        RegionPeer stopping = leader(LEFT);
+
+        nodeOf(stopping).drain();
+
+        assertThat(stopping.isLeader()).isFalse();
+        stores.snapshots().release();
+    }
+
+    @Test
     void splitWaitsForAJoiningReplica() {
         var added = beginAddingReplica();
         RegionPeer leader = leader(LEFT);

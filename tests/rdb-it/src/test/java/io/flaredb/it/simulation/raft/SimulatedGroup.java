@@ -518,4 +518,10 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                         applier.appliedIndex,
                         log.voters());
     }
+
+    /** A simulated store never stops gracefully. */
+    @Override
+    public CompletableFuture<?> abortAdditions() {
+        throw new UnsupportedOperationException();
+    }
 }
