@@ -2,13 +2,18 @@ package io.flaredb.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.UnavailableException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 /** Runs the transaction contract over gRPC. */
@@ -16,6 +21,29 @@ class RemoteTransactionTest extends TransactionContract {
     @Override
     FlareDb open(LocalCluster cluster, Path dataDir) {
         return FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS);
+    }
+
+    /**
+     * The writes exceed what a store accepts from one stream, and stay in flight until the commit.
+     */
+    @Test
+    void commitOvertakesTheWritesOfItsClientThatWaitForIt() {
+        Bytes key = Bytes.utf8("hot");
+        AtomicInteger runs = new AtomicInteger();
+        List<CompletableFuture<?>> writes = new ArrayList<>();
+        db.transaction(tx -> {
+            tx.get(key);
+            if (runs.incrementAndGet() < 15) {
+                for (int i = 0; i < 600; i++) {
+                    writes.add(db.cas().async().increment(key, 1));
+                }
+                db.raw().batchPut(Map.of(key, key));
+            }
+            return tx.get(key.next());
+        });
+
+        writes.forEach(CompletableFuture::join);
+        assertThat(runs).hasValueLessThan(15);
     }
 
     @Test

@@ -58,7 +58,7 @@ abstract class TransactionContract {
     private static final Bytes Z = utf8("z");
 
     private LocalCluster cluster;
-    private FlareDb db;
+    FlareDb db;
 
     abstract FlareDb open(LocalCluster cluster, Path dataDir);
 

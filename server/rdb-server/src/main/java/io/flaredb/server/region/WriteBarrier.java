@@ -47,6 +47,7 @@ public final class WriteBarrier {
          * them. A client could otherwise see a write that the snapshot lacks before one that it
          * contains.
          */
+        @SuppressWarnings("CollectionUndefinedEquality") // futures are compared by identity
         public void pauseWrites() {
             pausesWrites = true;
             readGates.add(readGate);

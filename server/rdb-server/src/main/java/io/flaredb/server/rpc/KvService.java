@@ -79,7 +79,8 @@ public final class KvService implements BindableService {
     }
 
     static boolean mayWaitForAnotherClient(Object request) {
-        return request instanceof CasGetRequest get && get.hasReservation();
+        return request instanceof CasGetRequest get
+                && (get.hasReservation() || get.getContext().hasPriority());
     }
 
     private StreamObserver<BatchCommandsRequest> openStream(

@@ -22,10 +22,13 @@ import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SnapshotNotFound;
+import io.flaredb.proto.kv.TxnPrepareRequest;
 import io.flaredb.proto.meta.Region;
 import io.grpc.Status;
 import java.util.List;
@@ -187,7 +190,7 @@ final class StoreRpcClient {
                 return call(Math.max(hedgeNanos, Math.min(expectedNanos, timeoutNanos / 10 * 9)));
             }
             KvMethod.Batching<Q, R> batching = method.batching();
-            return batching != null
+            return batching != null && !hasPriority(request)
                     ? channels.batcher(route.address())
                             .send(
                                     batching,
@@ -353,6 +356,16 @@ final class StoreRpcClient {
                     }
                     return response;
                 });
+    }
+
+    /**
+     * Such a request avoids the stream, which the writes that wait for its transaction may have
+     * filled.
+     */
+    private static boolean hasPriority(Object request) {
+        return (request instanceof CasGetRequest get && get.getContext().hasPriority())
+                || (request instanceof CommitRequest commit && commit.getPriority() != 0)
+                || (request instanceof TxnPrepareRequest prepare && prepare.getPriority() != 0);
     }
 
     /** Propagates a local failure, such as running out of memory. */
