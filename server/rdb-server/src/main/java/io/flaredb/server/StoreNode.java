@@ -662,7 +662,7 @@ public final class StoreNode implements AutoCloseable {
      * Prepares for shutdown. It first aborts the additions of replicas, which would prevent the
      * transfers. New writes are rejected with {@code ServerIsBusy} until leadership has moved, and
      * then with {@code NotLeader}. The method waits up to one election timeout for the leadership
-     * transfers, and up to 10 s for in-flight writes. A store that has failed skips both waits.
+     * transfers, and up to 10 s for in-flight writes. A store that has failed skips all waits.
      * Idempotent.
      */
     public void drain() {

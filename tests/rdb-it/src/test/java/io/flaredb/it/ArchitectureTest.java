@@ -203,7 +203,6 @@ class ArchitectureTest {
                                         || (target.getName().endsWith("Async")
                                                 && !target.getFullName().endsWith("Executor)"))))
                 .containsExactlyInAnyOrder(
-                        // Read snapshots.
 
                         // Watches and forwarding.
                         "RangeIndex",

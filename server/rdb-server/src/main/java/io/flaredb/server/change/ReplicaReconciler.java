@@ -1,6 +1,7 @@
 package io.flaredb.server.change;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.control.ControlLoop;
@@ -82,7 +83,14 @@ public final class ReplicaReconciler {
         if (peerSearch.isDone()) {
             peerSearch =
                     loop.offload(() -> findSilentPeers(suspects))
-                            .thenAcceptAsync(this::createMissing, loop);
+                            .thenAcceptAsync(this::createMissing, loop)
+                            .whenComplete((_, failure) -> {
+                                if (failure != null) {
+                                    log.warn(
+                                            "could not search for missing replicas and will retry: {}",
+                                            Futures.unwrap(failure).toString());
+                                }
+                            });
         }
     }
 

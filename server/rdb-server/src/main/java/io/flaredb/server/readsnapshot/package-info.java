@@ -1,4 +1,4 @@
-/** Opens, renews and reads consistent snapshots of all regions. These are not Raft snapshots. */
+/** Opens, renews and reads consistent snapshots across regions. These are not Raft snapshots. */
 @NullMarked
 package io.flaredb.server.readsnapshot;
 

@@ -20,6 +20,7 @@ import io.flaredb.proto.kv.TxnPrepareRequest;
 import io.flaredb.proto.kv.TxnStatusRequest;
 import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -83,7 +84,10 @@ final class ParticipantClient {
                 .thenApply(TimestampRange::first);
     }
 
-    /** The request is deduplicated, so a delayed copy cannot lock a finished transaction again. */
+    /**
+     * The request is deduplicated or sent only once, so a delayed copy cannot lock a finished
+     * transaction again.
+     */
     CompletableFuture<Vote> prepare(
             KeyRange region, Command.Prepare part, long priority, boolean parallel) {
         Bytes command = Bytes.wrap(RaftCommandCodec.encode(new RaftCommand.Write(part)));
@@ -96,6 +100,23 @@ final class ParticipantClient {
         Duration timeout =
                 TIMEOUT.plusMillis(command.size() / SLOW_BYTES_PER_MILLISECOND)
                         .plus(part.ranges().isEmpty() ? Duration.ZERO : Preparer.MAX_SCAN_TIME);
+        if (parallel) {
+            var local =
+                    cluster.get()
+                            .sendOnceIfLed(
+                                    KvMethod.TXN_PREPARE,
+                                    request.build(),
+                                    region,
+                                    Deadline.after(timeout));
+            if (local.isPresent()) {
+                return local.get()
+                        .exceptionally(_ -> {
+                            throw RegionErrors
+                                    .serverIsBusy(); // the attempt in key order classifies it
+                        })
+                        .thenApply(Vote::of);
+            }
+        }
         return cluster.get()
                 .sendToRange(KvMethod.TXN_PREPARE, request.build(), region, Deadline.after(timeout))
                 .whenComplete((_, failure) -> {

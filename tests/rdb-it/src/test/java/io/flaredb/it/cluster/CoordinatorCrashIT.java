@@ -48,7 +48,12 @@ class CoordinatorCrashIT {
             for (Step step : STEPS) {
                 System.out.println("crashing at " + step);
                 cluster.startArmed(0, step.point(), step.occurrence());
-                CommitRequest commit = newCommit(STEPS.indexOf(step) + 1);
+                var builder = newCommit(STEPS.indexOf(step) + 1);
+                if (step.point() == FailPoint.TRANSACTION_PREPARED) {
+                    builder.setPriority(
+                            1); // prepares in key order, so the later regions are not locked
+                }
+                CommitRequest commit = builder.build();
                 await().atMost(FlareProcess.DEADLINE)
                         .ignoreExceptions()
                         .untilAsserted(() ->
@@ -83,14 +88,14 @@ class CoordinatorCrashIT {
         }
     }
 
-    private static CommitRequest newCommit(int sequence) {
+    private static CommitRequest.Builder newCommit(int sequence) {
         var commit = CommitRequest.newBuilder();
         commit.getRequestIdBuilder().setClientId(1).setSequence(sequence).setSessionStartMs(1);
         KEYS.forEach(key ->
                 commit.addOperationsBuilder()
                         .setKey(ByteString.copyFromUtf8(key))
                         .setPut(ByteString.EMPTY));
-        return commit.build();
+        return commit;
     }
 
     private static <R> R call(

@@ -7,9 +7,7 @@ import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.internal.operation.LeaseRequests;
-import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.session.RequestTicket;
 import io.flaredb.client.internal.snapshot.PinnedSender;
@@ -32,11 +30,11 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.proto.meta.Region;
 import io.grpc.Context;
 import java.util.Collection;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -155,54 +153,22 @@ public final class BackendClusterClient implements ClusterClient {
     }
 
     @Override
-    public <Q, R> CompletableFuture<R> sendToRange(
+    public <Q, R> Optional<CompletableFuture<R>> sendOnceIfLed(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
-        Region led =
-                backend instanceof RemoteBackend ? local.findLed(range.startInclusive()) : null;
-        if (led == null || !RegionRef.of(led).range().equals(range)) {
-            return sendToRemoteRange(method, request, range, deadline);
-        }
-        return new LocalFirstRequest<>(
-                        method,
-                        request,
-                        localSessions.getUnchecked("").next(led.getId()),
-                        retry -> sendToRemoteRange(method, retry, range, deadline),
-                        timer,
-                        deadline)
-                .start(new OwnAttempt<>(local, RegionRef.of(led), method, request));
+        return Optional.ofNullable(local.findLed(range.startInclusive()))
+                .map(RegionRef::of)
+                .filter(region -> region.range().equals(range))
+                .map(region ->
+                        detached(() ->
+                                        local.execute(
+                                                method,
+                                                RequestFields.withContext(
+                                                        request, region.context())))
+                                .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS));
     }
 
-    /**
-     * A write of the store itself. Every failure is retried over the network, which classifies it.
-     */
-    private record OwnAttempt<Q, R>(
-            LocalRegions local, RegionRef region, KvMethod<Q, R> method, Q request)
-            implements LocalAttempt<R> {
-        @Override
-        public long regionId() {
-            return region.regionId();
-        }
-
-        @Override
-        public boolean isLeader() {
-            return local.findLed(region.range().startInclusive()) != null;
-        }
-
-        @Override
-        public CompletableFuture<R> start(@Nullable RequestId assignedId) {
-            return local.execute(
-                            method,
-                            RequestFields.withRequestId(
-                                    RequestFields.withContext(request, region.context()),
-                                    Objects.requireNonNull(assignedId)))
-                    .exceptionally(failure -> {
-                        throw new OutcomeUnknownException(
-                                String.valueOf(failure.getMessage()), failure, null);
-                    });
-        }
-    }
-
-    private <Q, R> CompletableFuture<R> sendToRemoteRange(
+    @Override
+    public <Q, R> CompletableFuture<R> sendToRange(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
         return sendByKey(
                 method,
@@ -236,7 +202,7 @@ public final class BackendClusterClient implements ClusterClient {
                         ? writers.getUnchecked(user.getOnBehalfOf())
                         : backend.kv(id);
             }
-            // A finish shares its message with the prepares, and is not overtaken by them.
+            // A finish shares its stream with the parallel prepares, which then cannot overtake it.
             case REPEATABLE ->
                     method == KvMethod.TXN_FINISH
                             ? new LocalFirstSender(local, backend.kv())

@@ -27,6 +27,7 @@ import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
@@ -107,12 +108,21 @@ public interface ClusterClient extends AutoCloseable {
     <Q, R> CompletableFuture<R> sendByKey(KvMethod<Q, R> method, Q request, Deadline deadline);
 
     /**
-     * Like {@link #sendByKey} for a write, but fails with {@link
+     * Like {@link #sendByKey}, but fails with {@link
      * io.flaredb.client.internal.spi.CrossRegionException} unless the key's region has exactly this
      * range.
      */
     <Q, R> CompletableFuture<R> sendToRange(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline);
+
+    /**
+     * Executes a request within the process, without a retry, if the store leads a region with
+     * exactly this range.
+     */
+    default <Q, R> Optional<CompletableFuture<R>> sendOnceIfLed(
+            KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
+        return Optional.empty();
+    }
 
     /** Splits a key's region at that key. The PD does not undo the split. */
     CompletableFuture<?> split(Bytes key, Deadline deadline);

@@ -15,7 +15,10 @@ import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Makes the first attempt of a read within the process if the store leads the region. */
+/**
+ * Makes the first attempt of a read or repeatable request within the process if the store leads the
+ * region.
+ */
 record LocalFirstSender(ClusterClient.LocalRegions local, KvSender cluster) implements KvSender {
     @Override
     public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
