@@ -7,6 +7,7 @@ import io.flaredb.kv.transaction.LockSet;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.TransactionPriority;
+import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -27,6 +28,7 @@ import java.util.function.LongSupplier;
  */
 final class RegionWaitQueue {
     private static final Duration CHECK_INTERVAL = Duration.ofMillis(10);
+    private static final int MAX_READ_WAIT_MILLIS = 10_000;
 
     /**
      * A read that waits to reserve its keys.
@@ -41,6 +43,12 @@ final class RegionWaitQueue {
             Semaphore budget,
             long startNanos,
             CompletableFuture<Boolean> granted) {
+        long maxWaitNanos() {
+            int millis = priority.getMaxWaitMs();
+            return TimeUnit.MILLISECONDS.toNanos(
+                    millis <= 0 ? MAX_READ_WAIT_MILLIS : Math.min(millis, MAX_READ_WAIT_MILLIS));
+        }
+
         long runStartNanos() {
             return startNanos
                     - TimeUnit.MILLISECONDS.toNanos(
@@ -226,9 +234,12 @@ final class RegionWaitQueue {
     }
 
     private void advance(ReservingRead read, long nowNanos) {
-        if (thread.isShutdown()
-                || nowNanos - read.startNanos() > ReadReservations.MAX_DURATION.toNanos()) {
-            read.granted().completeExceptionally(new BlockedException());
+        if (thread.isShutdown() || nowNanos - read.startNanos() > read.maxWaitNanos()) {
+            read.granted()
+                    .completeExceptionally(
+                            RegionErrors.serverIsBusy(
+                                    Duration.ZERO,
+                                    "older transactions are waiting for the same keys"));
         } else if (!reservations.excludes(read.footprint(), read.priority().getTimestamp())
                 && waiters.stream().noneMatch(write -> precedes(write, read, nowNanos))) {
             reservations.add(

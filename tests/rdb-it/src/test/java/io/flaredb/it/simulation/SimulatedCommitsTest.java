@@ -2,6 +2,7 @@ package io.flaredb.it.simulation;
 
 import static io.flaredb.it.simulation.world.World.SECOND;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -10,6 +11,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -86,6 +88,32 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     complete(reserve("a", 2, 400, true));
                     assertThat(younger).isNotDone();
                     complete(younger);
+                });
+    }
+
+    @Test
+    void readWhoseClientHasRunOutOfTimeIsNotGranted() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserve("a", 1, 500, true));
+                    RegionPeer leader = leaderOf("a");
+                    var request = CasGetRequest.newBuilder().setKey(ByteString.copyFromUtf8("a"));
+                    request.getContextBuilder()
+                            .setRegionId(leader.id().value())
+                            .setRegionEpoch(leader.descriptor().getEpoch())
+                            .getPriorityBuilder()
+                            .setTimestamp(2)
+                            .setMaxWaitMs(100);
+
+                    var late =
+                            cluster.storeOf(leader)
+                                    .node()
+                                    .handler()
+                                    .executeAsNode(KvMethod.CAS_GET, request.build());
+
+                    assertThatThrownBy(() -> complete(late)).hasMessageContaining("SERVER_IS_BUSY");
                 });
     }
 

@@ -50,6 +50,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncCasClient implements AsyncCasKv {
@@ -344,10 +345,11 @@ public final class AsyncCasClient implements AsyncCasKv {
     }
 
     /** Returns a client whose reads reserve their keys for a transaction. */
-    public AsyncCasClient with(TransactionPriority priority) {
+    public AsyncCasClient with(Supplier<TransactionPriority> priority) {
         return new AsyncCasClient(
                 new ContextSender(
-                        RegionContext.newBuilder().setPriority(priority).build(), leaderKv),
+                        () -> RegionContext.newBuilder().setPriority(priority.get()).build(),
+                        leaderKv),
                 leaderKv,
                 runner,
                 retry,

@@ -7,13 +7,14 @@ import io.flaredb.proto.kv.RegionContext;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Adds fields to the context of every request that it sends, such as the user for whom a node
  * forwards it.
  */
-public record ContextSender(RegionContext fields, KvSender sender) implements KvSender {
+public record ContextSender(Supplier<RegionContext> fields, KvSender sender) implements KvSender {
 
     @Override
     public boolean hasCallerId() {
@@ -50,7 +51,7 @@ public record ContextSender(RegionContext fields, KvSender sender) implements Kv
     }
 
     private RegionRef withFields(RegionRef region) {
-        return withFields(region, fields);
+        return withFields(region, fields.get());
     }
 
     /** Returns the region with a request context that has these fields. */

@@ -92,14 +92,15 @@ public final class BackendClusterClient implements ClusterClient {
                 sender = new PinnedSender(sender, snapshot);
             }
             if (!user.getOnBehalfOf().isEmpty()) {
-                sender = new ContextSender(user, sender);
+                sender = new ContextSender(() -> user, sender);
             }
             if (method.context(request).hasPriority()) {
                 sender =
                         new ContextSender(
-                                RegionContext.newBuilder()
-                                        .setPriority(method.context(request).getPriority())
-                                        .build(),
+                                () ->
+                                        RegionContext.newBuilder()
+                                                .setPriority(method.context(request).getPriority())
+                                                .build(),
                                 sender);
             }
             return new ForwardedRequest(sender, deadline, limit).start(method, request);

@@ -23,23 +23,34 @@ final class PriorityTracker {
     private static final int OPTIMISTIC_RUNS = 2;
     private static final long MIN_DURATION_MILLIS = 100;
 
+    /**
+     * A run needs this fraction of the timeout to start with priority. Under overload, every turn
+     * would otherwise go to the transaction that is about to time out.
+     */
+    private static final int RESERVE_DIVISOR = 4;
+
     private final AsyncCasClient cas;
+    private final Deadline deadline;
 
     // Guarded by this.
     private final NavigableSet<Bytes> lastWritten = new TreeSet<>();
     private int conflicts;
+    private int readsInRun;
+    private boolean isLate;
     private long timestamp;
     private long runStartNanos;
     private long lastRunMillis;
 
-    PriorityTracker(AsyncCasClient cas) {
+    PriorityTracker(AsyncCasClient cas, Deadline deadline) {
+        this.deadline = deadline;
         this.cas = cas;
     }
 
     /** Completes when the next run may start. */
-    CompletableFuture<Void> beginRun(Backend backend, Deadline deadline) {
+    CompletableFuture<Void> beginRun(Backend backend) {
         synchronized (this) {
             runStartNanos = System.nanoTime();
+            readsInRun = 0;
             if (conflicts < OPTIMISTIC_RUNS || timestamp != 0) {
                 return CompletableFuture.completedFuture(null);
             }
@@ -53,7 +64,7 @@ final class PriorityTracker {
 
     /** Returns 0 while the transaction has no priority. */
     synchronized long timestamp() {
-        return timestamp;
+        return isLate ? 0 : timestamp;
     }
 
     /** Assumes that the next run takes a similar time and writes the same keys. */
@@ -67,22 +78,32 @@ final class PriorityTracker {
     }
 
     synchronized AsyncCasClient readerOf(List<Bytes> keys) {
-        return timestamp == 0 ? cas : reserving(keys.stream().anyMatch(lastWritten::contains));
+        return timestamp() == 0 ? cas : reserving(keys.stream().anyMatch(lastWritten::contains));
     }
 
     synchronized AsyncCasClient readerOf(KeyRange range) {
         Bytes first = lastWritten.ceiling(range.startInclusive());
-        return timestamp == 0 ? cas : reserving(first != null && range.contains(first));
+        return timestamp() == 0 ? cas : reserving(first != null && range.contains(first));
     }
 
     private AsyncCasClient reserving(boolean exclusive) {
-        return cas.with(
-                TransactionPriority.newBuilder()
-                        .setTimestamp(timestamp)
-                        .setElapsedMs(Ints.saturatedCast(elapsedMillis()))
-                        .setDurationMs(Ints.saturatedCast(MIN_DURATION_MILLIS + 2 * lastRunMillis))
-                        .setExclusive(exclusive)
-                        .build());
+        long reserveNanos = readsInRun++ == 0 ? deadline.timeoutNanos() / RESERVE_DIVISOR : 0;
+        return cas.with(() -> forAttempt(exclusive, reserveNanos));
+    }
+
+    private synchronized TransactionPriority forAttempt(boolean exclusive, long reserveNanos) {
+        long remainingMillis = TimeUnit.NANOSECONDS.toMillis(deadline.remainingNanos());
+        long waitMillis = remainingMillis - TimeUnit.NANOSECONDS.toMillis(reserveNanos);
+        isLate |= waitMillis <= 0;
+        return TransactionPriority.newBuilder()
+                .setTimestamp(timestamp())
+                .setElapsedMs(Ints.saturatedCast(elapsedMillis()))
+                .setDurationMs(
+                        Ints.saturatedCast(
+                                Math.min(remainingMillis, MIN_DURATION_MILLIS + 2 * lastRunMillis)))
+                .setMaxWaitMs(Ints.saturatedCast(waitMillis))
+                .setExclusive(exclusive)
+                .build();
     }
 
     private long elapsedMillis() {

@@ -64,15 +64,15 @@ public final class TransactionRunner {
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body, Executor executor) {
         ConflictQueue.Ticket ticket = conflicts.newTicket();
-        PriorityTracker priority = new PriorityTracker(cas);
+
         return runner.start(
                 "transaction",
                 deadline -> {
+                    PriorityTracker priority = new PriorityTracker(cas, deadline);
                     Supplier<CompletableFuture<Committed<T>>> run =
                             () ->
                                     ticket.awaitRun(deadline)
-                                            .thenCompose(
-                                                    unused -> priority.beginRun(backend, deadline))
+                                            .thenCompose(unused -> priority.beginRun(backend))
                                             .thenCompose(unused ->
                                                     runOnce(
                                                             body, executor, ticket, priority,
