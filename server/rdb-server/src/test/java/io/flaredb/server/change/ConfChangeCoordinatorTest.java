@@ -90,7 +90,7 @@ class ConfChangeCoordinatorTest {
     void keepsReplicaWhenOutcomeIsUnknown() {
         CompletableFuture<Region> adding = changes.addPeer(region, UNRESPONSIVE_STORE);
         await().atMost(Duration.ofSeconds(30)).until(() -> !admin.created.isEmpty());
-        node.close();
+        region.group().close(); // closing the node would first abort the addition
 
         assertThat(adding)
                 .failsWithin(Duration.ofSeconds(60))
