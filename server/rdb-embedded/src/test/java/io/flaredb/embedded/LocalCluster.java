@@ -46,15 +46,28 @@ final class LocalCluster implements AutoCloseable {
                 address, dataDir.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {});
     }
 
+    /** Starts a further store, which the caller closes. */
+    StoreServer addStore() {
+        return startStore("second-store", ANY_PORT);
+    }
+
     private StoreServer startStore(HostAndPort address) {
+        return startStore("store", address);
+    }
+
+    private StoreServer startStore(String directory, HostAndPort address) {
         return StoreServer.start(
-                dataDir.resolve("store"),
+                dataDir.resolve(directory),
                 address,
                 List.of(placement.address()),
                 options,
                 failure -> {
                     throw new AssertionError(failure);
                 });
+    }
+
+    StoreServer store() {
+        return store;
     }
 
     String placementAddress() {

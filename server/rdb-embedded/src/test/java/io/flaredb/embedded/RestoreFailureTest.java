@@ -112,6 +112,20 @@ class RestoreFailureTest {
     }
 
     @Test
+    void raisesTheNumberOfReplicasToThatOfTheBackup() {
+        try (var _ = cluster.addStore()) {
+            await().ignoreExceptions().untilAsserted(() -> db.cluster().setReplicas(2));
+            Path other = backup.resolveSibling("other");
+            db.backups().create(other);
+            db.cluster().setReplicas(1);
+
+            db.backups().restore(other);
+
+            assertThat(db.cluster().settings().replicas()).isEqualTo(2);
+        }
+    }
+
+    @Test
     void followsASplitAndAMergeBeforeTheRegionsClose() {
         restoreWith(
                 FIRST_CLOSE,

@@ -659,14 +659,13 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Prepares for shutdown. It first aborts the additions of replicas, which would prevent the
-     * transfers. New writes are rejected with {@code ServerIsBusy} until leadership has moved, and
-     * then with {@code NotLeader}. The method waits up to one election timeout for the leadership
-     * transfers, and up to 10 s for in-flight writes. A store that has failed skips all waits.
-     * Idempotent.
+     * Prepares for shutdown. While it still serves, the store aborts the additions of replicas,
+     * which would prevent the transfers, and finishes the snapshots that it is opening. Then new
+     * writes are rejected with {@code ServerIsBusy} until leadership has moved, and then with
+     * {@code NotLeader}. The method waits up to one election timeout for the leadership transfers,
+     * and up to 10 s for in-flight writes. A store that has failed skips all waits. Idempotent.
      */
     public void drain() {
-        snapshots.close();
         StoreRuntime current = runtime;
         if (current == null || failed || drained) {
             writeAdmission.close();
@@ -677,6 +676,7 @@ public final class StoreNode implements AutoCloseable {
                 "aborting new replicas",
                 current.abortAdditions(),
                 options.electionTimeout().multipliedBy(3));
+        awaitBriefly("opening read snapshots", snapshots.drain());
         writeAdmission.close();
         awaitBriefly("logging the region time", current.expiry().tickAll());
         awaitBriefly("leadership transfer", current.transferAllLeadership());
@@ -715,6 +715,7 @@ public final class StoreNode implements AutoCloseable {
             drain();
             current.stallDetector().close();
         }
+        snapshots.close();
         loop.close();
         writeThrottle.close();
         leases.close();

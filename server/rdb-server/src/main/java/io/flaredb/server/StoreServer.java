@@ -549,8 +549,8 @@ public final class StoreServer implements AutoCloseable {
         }
         peers.close();
         proxy.close(); // first, because forwarded requests may be addressed to this store
-        cluster.close();
         node.drain(); // while listening, so that clients are still redirected to the new leaders
+        cluster.close(); // commits and snapshots need it for as long as this store leads a region
         server.stopAccepting();
         kvService.shutdownStreams();
         finishOtherServices.run();

@@ -34,6 +34,7 @@ public final class TrainingLoad implements AutoCloseable {
             List.of(1, 1, 1, 1, 1, 1, 2, 2, 4, 4, 8, 16, 32, 64, 1_000);
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final Bytes VALUE = Bytes.wrap(new byte[128]);
+    private static final Bytes COPIES = Bytes.utf8("training2/");
 
     private final FlareDb db;
     private final List<ManagedChannel> channels;
@@ -52,7 +53,7 @@ public final class TrainingLoad implements AutoCloseable {
         db = FlareDb.connect(endpoint.toString(), FlareDbOptions.defaults().withTimeout(TIMEOUT));
     }
 
-    /** Each round has about 9,000 requests. */
+    /** Each round has about 11,000 requests. */
     public void run(int rounds) {
         for (int round = 0; round < rounds; round++) {
             BURSTS.forEach(this::send);
@@ -67,7 +68,11 @@ public final class TrainingLoad implements AutoCloseable {
                                 EtcdServer.DEFAULT_NAME,
                                 server.pdAddress().withPort(0));
                 var load = new TrainingLoad(server.pdAddress(), List.of(etcd.address()))) {
+            load.db.cluster().splitRegion(COPIES);
             load.send(1);
+            try (var snapshot = load.db.snapshot()) {
+                var _ = snapshot.get(COPIES);
+            }
         }
     }
 
@@ -89,6 +94,7 @@ public final class TrainingLoad implements AutoCloseable {
                                                                         .orElse(0L),
                                                                 VALUE)),
                         key -> db.cas().async().put(key, VALUE),
+                        this::copy,
                         key -> etcd().put(put(key)),
                         key -> etcd().range(range(key)),
                         key -> etcd().txn(create(key)));
@@ -100,6 +106,11 @@ public final class TrainingLoad implements AutoCloseable {
                     .toList()
                     .forEach(Futures::getUnchecked);
         }
+    }
+
+    private Future<?> copy(Bytes key) {
+        return db.transactionAsync(
+                tx -> tx.get(key).thenAccept(_ -> tx.put(COPIES.concat(key), VALUE)));
     }
 
     private KVGrpc.KVFutureStub etcd() {

@@ -18,6 +18,8 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.RegionInfo;
 import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -92,6 +94,40 @@ class ExportImportTest {
                         {"space":"cas","key_base64":"YS8A","value_base64":"/w=="}
                         """);
         assertThat(run.err()).contains("belong to a lease: 1");
+    }
+
+    @Test
+    void exportsAPrefixWhileAnotherRegionIsUnavailable(@TempDir Path data) throws Exception {
+        try (var first =
+                        InProcessDaemon.start(
+                                "dev",
+                                "--data-dir=" + data.resolve("first"),
+                                "--pd-addr=127.0.0.1:0",
+                                "--addr=127.0.0.1:0",
+                                "--initial-regions=m");
+                FlareDb client =
+                        FlareDb.connect(
+                                first.ready("pd"),
+                                FlareDbOptions.defaults().withTimeout(InProcessDaemon.DEADLINE))) {
+            String endpoint = "--pd=" + first.ready("pd");
+            Cluster cluster = client.cluster();
+            cluster.schedulers().forEach(each -> cluster.pauseScheduler(each.name()));
+            client.cas().put(utf8("z/1"), utf8("x"));
+            try (var second =
+                    InProcessDaemon.start(
+                            "server",
+                            "--data-dir=" + data.resolve("second"),
+                            "--addr=127.0.0.1:0",
+                            endpoint)) {
+                RegionInfo lost = cluster.regions().getFirst();
+                cluster.addPeer(lost.id(), Long.parseLong(second.ready("store")));
+                cluster.removePeer(lost.id(), lost.peerStoreIds().getFirst());
+            }
+
+            CliRun run = CliRun.flaredb(Map.of(), new byte[0], "export", "--prefix=z/", endpoint);
+
+            assertThat(run.out()).as(run.err()).contains("z/1");
+        }
     }
 
     @Test

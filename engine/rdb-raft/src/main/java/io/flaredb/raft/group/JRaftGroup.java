@@ -15,6 +15,7 @@ import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.snapshot.ExportableReplica;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
+import io.flaredb.raft.transport.ConnectionPool;
 import io.flaredb.shaded.jraft.Closure;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.Status;
@@ -37,7 +38,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
-import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -62,7 +62,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     private final StateMachine<R> machine;
     private final LongSupplier savedTerm; // the highest term that this replica has seen
     private final LongSupplier lastIndex; // of the durable log
-    private final Supplier<Set<Long>> storesLowOnDiskSpace;
+    private final ConnectionPool connections;
     private final Consumer<Throwable> onFatal;
     private final Runnable onClose;
     private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
@@ -90,7 +90,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
             StateMachine<R> machine,
             LongSupplier savedTerm,
             LongSupplier lastIndex,
-            Supplier<Set<Long>> storesLowOnDiskSpace,
+            ConnectionPool connections,
             Consumer<Throwable> onFatal,
             Runnable onClose) {
         this.region = region;
@@ -100,7 +100,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         this.machine = machine;
         this.savedTerm = savedTerm;
         this.lastIndex = lastIndex;
-        this.storesLowOnDiskSpace = storesLowOnDiskSpace;
+        this.connections = connections;
         this.onFatal = onFatal;
         this.onClose = onClose;
     }
@@ -183,7 +183,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     @Override
     public boolean lacksQuorumWithDiskSpace() {
-        Set<Long> low = storesLowOnDiskSpace.get();
+        Set<Long> low = connections.storesLowOnDiskSpace();
         if (low.isEmpty()) {
             return false;
         }
@@ -194,7 +194,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
 
     @Override
     public List<RaftPeer> followersWithDiskSpace() {
-        Set<Long> low = storesLowOnDiskSpace.get();
+        Set<Long> low = connections.storesLowOnDiskSpace();
         return asLeader(Node::listAlivePeers).stream()
                 .filter(peer -> !peer.equals(self) && !low.contains(peer.storeId()))
                 .toList();
@@ -396,7 +396,10 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         if (self.equals(to) && state.role() == GroupState.Role.LEADER) {
             return CompletableFuture.completedFuture(null);
         }
-        PeerId target = to == null ? transfers.chooseTarget(running) : PeerIdCodec.of(to);
+        PeerId target =
+                to == null
+                        ? transfers.chooseTarget(running, connections::connectedTime)
+                        : PeerIdCodec.of(to);
         return transfers.begin(
                 to,
                 state.term(),

@@ -222,7 +222,7 @@ public final class JRaftHost implements RaftHost {
                         machine,
                         () -> log.hardState().term(),
                         log::lastIndex,
-                        connections::storesLowOnDiskSpace,
+                        connections,
                         onFatal,
                         () -> {
                             fetcher.close();

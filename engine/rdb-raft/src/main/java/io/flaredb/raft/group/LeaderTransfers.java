@@ -1,5 +1,6 @@
 package io.flaredb.raft.group;
 
+import com.google.common.collect.Comparators;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftOutcomeUnknownException;
@@ -7,16 +8,24 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.entity.PeerId;
-import java.util.ArrayList;
+import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.LongFunction;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Tracks a group's pending leadership transfers until the next leader is known. Thread-safe. */
 final class LeaderTransfers {
+    private static final Duration WARM_UP = Duration.ofMinutes(2);
+
+    /** Followers that connect within this time count as equally warm. */
+    private static final Duration SIMULTANEOUS = Duration.ofSeconds(3);
+
     private final RaftPeer self;
     private final List<Transfer> pending = new CopyOnWriteArrayList<>();
     private volatile long lastTerm; // the last term in which a transfer was requested
@@ -52,20 +61,39 @@ final class LeaderTransfers {
     }
 
     /**
-     * Chooses the target of a transfer. If all followers are alive, JRaft picks the most up-to-date
-     * one. Otherwise this method picks a random live follower, because in an idle group a dead
-     * follower is as up to date as the others.
+     * Chooses the target of a transfer. If all followers are {@linkplain #candidates candidates},
+     * JRaft picks the most up-to-date one. Otherwise this method picks a random candidate, because
+     * in an idle group a dead follower is as up to date as the others.
      */
-    PeerId chooseTarget(Node node) {
+    PeerId chooseTarget(Node node, LongFunction<Duration> connectedTime) {
         try {
-            List<PeerId> alive = new ArrayList<>(node.listAlivePeers());
-            alive.remove(PeerIdCodec.of(self));
-            return alive.isEmpty() || alive.size() == node.listPeers().size() - 1
+            List<RaftPeer> candidates =
+                    candidates(
+                            node.listAlivePeers().stream().map(PeerIdCodec::peer).toList(),
+                            connectedTime);
+            return candidates.isEmpty() || candidates.size() == node.listPeers().size() - 1
                     ? PeerId.ANY_PEER
-                    : alive.get(ThreadLocalRandom.current().nextInt(alive.size()));
+                    : PeerIdCodec.of(
+                            candidates.get(ThreadLocalRandom.current().nextInt(candidates.size())));
         } catch (IllegalStateException e) { // not the leader; the transfer request will report that
             return PeerId.ANY_PEER;
         }
+    }
+
+    /**
+     * Returns the live followers without those that have connected recently, and later than
+     * another. In a rolling restart, such a follower has just started, and would be a slow leader.
+     *
+     * @param connectedTime takes a store ID
+     */
+    List<RaftPeer> candidates(List<RaftPeer> alive, LongFunction<Duration> connectedTime) {
+        Map<RaftPeer, Duration> followers = new LinkedHashMap<>();
+        alive.forEach(peer -> followers.put(peer, connectedTime.apply(peer.storeId())));
+        followers.remove(self);
+        Duration longest = followers.values().stream().reduce(Duration.ZERO, Comparators::max);
+        Duration required = Comparators.min(WARM_UP, longest.minus(SIMULTANEOUS));
+        followers.values().removeIf(time -> time.compareTo(required) < 0);
+        return List.copyOf(followers.keySet());
     }
 
     /**

@@ -16,6 +16,7 @@ import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -141,6 +142,13 @@ public final class ConnectionPool implements AutoCloseable {
     /** Returns the stores whose latest heartbeat response is recent and reported low disk space. */
     public Set<Long> storesLowOnDiskSpace() {
         return storesLowOnDiskSpace;
+    }
+
+    /** Returns for how long heartbeats have reached a store without interruption. */
+    public Duration connectedTime(long storeId) {
+        StoreConnection connection = connections.get(storeId);
+        return Duration.ofNanos(
+                connection == null ? 0 : connection.connectedNanos(System.nanoTime()));
     }
 
     /** Sets the source of the lag that heartbeats report. */

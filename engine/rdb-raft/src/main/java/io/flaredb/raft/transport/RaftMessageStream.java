@@ -198,6 +198,11 @@ final class RaftMessageStream {
         return nowNanos - lastResponseNanos < REPORT_VALIDITY_NANOS ? receiverLagMillis : 0;
     }
 
+    /** Returns the age of the stream, or 0 if it is not open. */
+    synchronized long ageNanos(long nowNanos) {
+        return current == null || current.failure != null ? 0 : nowNanos - current.openedNanos;
+    }
+
     boolean isIdle() {
         return calls.isEmpty();
     }
@@ -286,7 +291,8 @@ final class RaftMessageStream {
         private volatile @Nullable FrameSender sender;
         private volatile @Nullable StreamObserver<Frames> requests;
         private volatile @Nullable Throwable failure;
-        private volatile long lastReceivedNanos = System.nanoTime();
+        private final long openedNanos = System.nanoTime();
+        private volatile long lastReceivedNanos = openedNanos;
         private volatile boolean awaitsResponse;
         private long awaitsSinceNanos; // guarded by the enclosing instance
 

@@ -110,6 +110,10 @@ final class StoreConnection {
         return heartbeats.exchangeLag(ownMillis, nowNanos);
     }
 
+    long connectedNanos(long nowNanos) {
+        return heartbeats.ageNanos(nowNanos);
+    }
+
     boolean isLowOnDiskSpace(long nowNanos) {
         return heartbeats.isLowOnDiskSpace(nowNanos);
     }

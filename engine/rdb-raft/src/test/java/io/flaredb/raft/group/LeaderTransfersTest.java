@@ -6,8 +6,12 @@ import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.RaftPeer;
+import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * Verifies the tracking of leadership transfers, which disable lease reads for the rest of the
@@ -24,6 +28,19 @@ class LeaderTransfersTest {
                 leader.equals(SELF) ? GroupState.Role.LEADER : GroupState.Role.FOLLOWER,
                 leader,
                 term);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, 600, false", "1, 30, false", "1, 2, true", "200, 600, true"})
+    void avoidsAFollowerThatHasJustStarted(int seconds, int otherSeconds, boolean isCandidate) {
+        RaftPeer started = new RaftPeer(3, 3);
+
+        List<RaftPeer> candidates =
+                transfers.candidates(
+                        List.of(SELF, OTHER, started),
+                        store -> Duration.ofSeconds(store == 3 ? seconds : otherSeconds));
+
+        assertThat(candidates).isEqualTo(isCandidate ? List.of(OTHER, started) : List.of(OTHER));
     }
 
     @Test

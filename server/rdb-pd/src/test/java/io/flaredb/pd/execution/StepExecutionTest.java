@@ -454,6 +454,15 @@ class StepExecutionTest {
     }
 
     @Test
+    void newLeaderReturnsNoLeadersToAStoreThatIsStopping() {
+        start(3, "g", "p");
+        failOver();
+        regions.getFirst().electOther();
+        run(5);
+        assertThat(leadersOn(1)).isZero();
+    }
+
+    @Test
     void returnsLeadersToAStoreOnlyAfterItHasCaughtUp() {
         start(3, "g", "p");
         catchingUp.add(1L);

@@ -74,6 +74,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
     @GuardedBy("this")
     private final Map<KeyRange, String> cutting = new HashMap<>();
 
+    private final CompletableFuture<Boolean> drained = new CompletableFuture<>();
     private volatile boolean closed;
 
     public SnapshotCoordinator(
@@ -127,7 +128,7 @@ public final class SnapshotCoordinator implements AutoCloseable {
         CompletableFuture<Long> timestamp =
                 earlier == null ? new CompletableFuture<>() : earlier.result();
         openings.put(opening, pending(timestamp));
-        if (cutting.putIfAbsent(range, "") == null) {
+        if (!closed && cutting.putIfAbsent(range, "") == null) {
             loop.execute(() -> cutWhileRequested(range));
         }
         return orBusy(timestamp, range)
@@ -180,6 +181,9 @@ public final class SnapshotCoordinator implements AutoCloseable {
         synchronized (this) {
             if (waitingResults(range).isEmpty() || first == null || closed) {
                 cutting.remove(range);
+                if (closed && cutting.isEmpty()) {
+                    drained.complete(true);
+                }
                 return;
             }
         }
@@ -268,7 +272,18 @@ public final class SnapshotCoordinator implements AutoCloseable {
         return handleId;
     }
 
-    /** Starts no further cuts. */
+    /**
+     * Starts no further cuts, and completes when those in progress have ended. The other stores
+     * would hold their writes for an abandoned cut until it times out.
+     */
+    public synchronized CompletableFuture<?> drain() {
+        closed = true;
+        if (cutting.isEmpty()) {
+            drained.complete(true);
+        }
+        return drained;
+    }
+
     @Override
     public void close() {
         closed = true;

@@ -235,6 +235,26 @@ class SnapshotCoordinatorTest {
     }
 
     @Test
+    void drainWaitsForTheCutInProgress() {
+        try (var coordinator =
+                new SnapshotCoordinator(
+                        node.controlLoop(),
+                        node.router(),
+                        Loopback::new,
+                        ServerEnvironment.DEFAULT.newMetricGroup())) {
+            pd = new CompletableFuture<>();
+            var _ = coordinator.open(openRequest(1), "root", true);
+            await().atMost(TestStores.DEADLINE).until(() -> pd.getNumberOfDependents() > 0);
+
+            CompletableFuture<?> drained = coordinator.drain();
+
+            assertThat(drained).isNotDone();
+            pd.complete(null);
+            assertThat(drained).succeedsWithin(TestStores.DEADLINE);
+        }
+    }
+
+    @Test
     void requestThatArrivesDuringACutGetsTheNextOne() {
         AtomicLong inProgress = new AtomicLong();
         afterStep =
