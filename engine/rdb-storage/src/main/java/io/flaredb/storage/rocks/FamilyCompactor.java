@@ -45,6 +45,9 @@ public final class FamilyCompactor {
     /** The number of level 0 files that start a compaction while the disk is nearly full. */
     private static final int SMALL_LEVEL_0_FILES = 2;
 
+    /** On a full disk, pinned garbage is first compacted at this call. A power of two. */
+    private static final int FIRST_PINNED_CALL = 4;
+
     /** The options that decide how much space RocksDB's own compactions need. */
     private record JobLimits(
             long jobBytes,
@@ -60,6 +63,7 @@ public final class FamilyCompactor {
     private final GarbageEstimator estimator;
     private JobLimits limits;
     private long lastTombstones;
+    private long pinnedCalls; // that have found only pinned garbage on a full disk
     private long settledSequence = -1; // no work remained at this RocksDB sequence number
 
     /**
@@ -149,6 +153,11 @@ public final class FamilyCompactor {
         boolean complete =
                 estimator.update(layout, memtable(), deleted, diskFull, options::canceled);
         List<SstFile> selected = select(layout, diskFull);
+        if (!diskFull) {
+            pinnedCalls = 0;
+        } else if (selected.isEmpty()) {
+            selected = selectPinned(layout, added > 0 || !deleted.isEmpty());
+        }
         boolean compacted = compact(selected);
         // A deletion needs a second pass, in case RocksDB replaced a file during its measurement.
         boolean settled = complete && selected.isEmpty() && added == 0 && deleted.isEmpty();
@@ -191,6 +200,25 @@ public final class FamilyCompactor {
                 (garbageBytes >= MIN_GARBAGE_BYTES || tombstones >= MIN_TOMBSTONES)
                         && garbageBytes >= firstJobBytes * MIN_SHARE_OF_JOB;
         return worthwhile ? selected : List.of();
+    }
+
+    /**
+     * Returns the files with pinned garbage, at doubling intervals. Only a compaction shows which
+     * of that garbage was written after the snapshots, and can be dropped while they are open.
+     */
+    private List<SstFile> selectPinned(SstLayout layout, boolean hasNewDeletes) {
+        List<SstFile> pinned =
+                layout.files().reversed().stream().filter(estimator::hasPinnedGarbage).toList();
+        if (pinned.isEmpty()) {
+            return pinned;
+        }
+        if (hasNewDeletes && pinnedCalls >= FIRST_PINNED_CALL) {
+            pinnedCalls = 0;
+        }
+        pinnedCalls++;
+        return pinnedCalls >= FIRST_PINNED_CALL && Long.bitCount(pinnedCalls) == 1
+                ? pinned
+                : List.of();
     }
 
     private boolean compact(List<SstFile> files) throws RocksDBException {

@@ -214,6 +214,11 @@ final class GarbageEstimator {
         return last == null ? 0 : last.garbageBytes();
     }
 
+    /** Returns whether a file has garbage that an open snapshot may be able to read. */
+    boolean hasPinnedGarbage(SstFile file) {
+        return pinned.containsKey(file.path);
+    }
+
     /** Returns how much of a file a compaction would rewrite, and measures it if necessary. */
     long liveBytes(SstFile file) throws RocksDBException {
         if (!measurements.containsKey(file.path)) {

@@ -211,6 +211,29 @@ class SpaceReclaimerTest {
         }
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"keys", "range"})
+    void fullDiskReclaimsDataThatWasWrittenAfterAnOpenSnapshot(String deletion) throws Exception {
+        close();
+        try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 64)) {
+            open(disk.path().resolve("data"));
+            apply(batch -> batch.put(key(0), noise(10)));
+            try (var _ = engine.pin()) {
+                fill(KEYS);
+                disk.fillUpTo(10 << 20);
+                deleteAll(deletion);
+                await().until(() -> engine.replicas().notWritableReason() != null);
+
+                reclaim();
+                reclaim();
+
+                assertThat(reclaimer.dataBytes()).isLessThan(ALL_BYTES / 10);
+            } finally {
+                close();
+            }
+        }
+    }
+
     private long tombstonesSkippedByCount() {
         return engine.rocks()
                 .use(store -> SkippedTombstones.during(store, () -> engine.count(KeyRange.ALL, 1)));
