@@ -32,6 +32,13 @@ record RegionHeartbeatProcessor(
         heartbeats.forEach(RequestLimits::check);
         heartbeats.forEach(heartbeat -> routes.report(heartbeat.getRegion()));
         ClusterState after = metadata.change(state -> decide(state, heartbeats));
+        // Before any of them starts the schedulers, which must avoid a store that is stopping.
+        for (RegionHeartbeatRequest heartbeat : heartbeats) {
+            RegionRoute route = after.findRoute(heartbeat.getRegion());
+            if (route != null && route.hasLeader()) {
+                steps.onLeader(route.getRegion().getId(), route.getLeader().getStoreId());
+            }
+        }
         return heartbeats.stream().map(heartbeat -> respond(after, heartbeat)).toList();
     }
 

@@ -134,6 +134,14 @@ public final class StepCoordinator {
         return known == null ? "" : known.lastError();
     }
 
+    /** Records the store that leads a region according to its stored route. */
+    public synchronized void onLeader(long regionId, long storeId) {
+        Long previous = leaderStores.put(regionId, storeId);
+        if (previous != null && previous != storeId) {
+            stability.lostLeadership(previous);
+        }
+    }
+
     /**
      * Advances a region's step, runs the schedulers if they are due, and returns the instruction
      * for the region's leader. Blocks until any change is committed.
@@ -141,11 +149,6 @@ public final class StepCoordinator {
      * @param heartbeat must match the stored route of its region
      */
     public synchronized RegionHeartbeatResponse onHeartbeat(RegionHeartbeatRequest heartbeat) {
-        long leader = heartbeat.getLeader().getStoreId();
-        Long previous = leaderStores.put(heartbeat.getRegion().getId(), leader);
-        if (previous != null && previous != leader) {
-            stability.lostLeadership(previous);
-        }
         RegionHeartbeatResponse response = advance(heartbeat);
         if (!isRoundDue()) {
             return response;

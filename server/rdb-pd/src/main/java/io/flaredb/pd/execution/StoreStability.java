@@ -23,16 +23,11 @@ public final class StoreStability {
     private static final Duration FLAPPING_WINDOW = Duration.ofMinutes(5);
 
     private final LongSupplier nanoClock;
-
-    /** A term often begins because a node stops, and does not know which one. */
-    private final long termSettledNanos;
-
     private final Map<Long, Long> stableAtNanos = new HashMap<>(); // guarded by this
     private final Map<Long, Deque<Long>> connectNanos = new HashMap<>(); // guarded by this
 
     StoreStability(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
-        this.termSettledNanos = nanoClock.getAsLong() + SETTLING_TIME.toNanos();
     }
 
     /** Records that a store has registered, or has sent a heartbeat while it was not up. */
@@ -68,7 +63,8 @@ public final class StoreStability {
     }
 
     synchronized boolean isStable(long storeId) {
-        return nanoClock.getAsLong() - stableAtNanos.getOrDefault(storeId, termSettledNanos) >= 0;
+        Long stableAt = stableAtNanos.get(storeId);
+        return stableAt == null || nanoClock.getAsLong() - stableAt >= 0;
     }
 
     private synchronized void avoid(long storeId, Duration time) {

@@ -90,15 +90,7 @@ class StepExecutionTest {
             if (!isBusy) {
                 execute();
             }
-            var heartbeat =
-                    RegionHeartbeatRequest.newBuilder()
-                            .setClusterId(driver.clusterId())
-                            .setRegion(region)
-                            .setLeader(leader)
-                            .setTerm(term)
-                            .setChangeRunning(isBusy)
-                            .setApproximateSizeBytes(sizeBytes)
-                            .setStepError(error);
+            var heartbeat = heartbeat().setChangeRunning(isBusy);
             region.getPeersList().stream()
                     .filter(peer -> !running.contains(peer.getStoreId()))
                     .forEach(peer -> heartbeat.addUnresponsivePeerIds(peer.getId()));
@@ -109,6 +101,16 @@ class StepExecutionTest {
             } else {
                 instruction = response;
             }
+        }
+
+        RegionHeartbeatRequest.Builder heartbeat() {
+            return RegionHeartbeatRequest.newBuilder()
+                    .setClusterId(driver.clusterId())
+                    .setRegion(region)
+                    .setLeader(leader)
+                    .setTerm(term)
+                    .setApproximateSizeBytes(sizeBytes)
+                    .setStepError(error);
         }
 
         private void execute() {
@@ -454,12 +456,21 @@ class StepExecutionTest {
     }
 
     @Test
-    void newLeaderReturnsNoLeadersToAStoreThatIsStopping() {
+    void returnsNoLeaderToAStoppingStoreThatALaterHeartbeatOfTheBatchReveals() {
         start(3, "g", "p");
-        failOver();
-        regions.getFirst().electOther();
-        run(5);
-        assertThat(leadersOn(1)).isZero();
+        SimulatedRegion moved = regions.getLast();
+        moved.electOther();
+        nanos.addAndGet(Duration.ofSeconds(1).toNanos());
+
+        var _ =
+                driver.regionHeartbeats(
+                        regions.stream()
+                                .filter(each ->
+                                        each.leader.getStoreId() == moved.leader.getStoreId())
+                                .map(each -> each.heartbeat().build())
+                                .toList());
+
+        assertThat(steps()).isEmpty();
     }
 
     @Test
