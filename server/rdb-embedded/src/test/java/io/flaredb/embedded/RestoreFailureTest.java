@@ -114,7 +114,8 @@ class RestoreFailureTest {
     @Test
     void raisesTheNumberOfReplicasToThatOfTheBackup() {
         try (var _ = cluster.addStore()) {
-            await().ignoreExceptions().untilAsserted(() -> db.cluster().setReplicas(2));
+            db.cluster().pauseScheduler("repair");
+            db.cluster().setReplicas(2);
             Path other = backup.resolveSibling("other");
             db.backups().create(other);
             db.cluster().setReplicas(1);

@@ -672,11 +672,9 @@ public final class StoreNode implements AutoCloseable {
             return;
         }
         drained = true;
-        await(
-                "aborting new replicas",
-                current.abortAdditions(),
-                options.electionTimeout().multipliedBy(3));
-        awaitBriefly("opening read snapshots", snapshots.drain());
+        Duration timeout = options.electionTimeout().multipliedBy(3);
+        await("aborting new replicas", current.abortAdditions(), timeout);
+        await("opening read snapshots", snapshots.drain(), timeout);
         writeAdmission.close();
         awaitBriefly("logging the region time", current.expiry().tickAll());
         awaitBriefly("leadership transfer", current.transferAllLeadership());

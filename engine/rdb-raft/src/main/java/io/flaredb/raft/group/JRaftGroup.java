@@ -30,6 +30,7 @@ import io.flaredb.shaded.jraft.rpc.RpcRequestClosure;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.storage.RegionId;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -397,9 +398,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
             return CompletableFuture.completedFuture(null);
         }
         PeerId target =
-                to == null
-                        ? transfers.chooseTarget(running, connections::connectedTime)
-                        : PeerIdCodec.of(to);
+                to == null ? transfers.chooseTarget(running, this::warmTime) : PeerIdCodec.of(to);
         return transfers.begin(
                 to,
                 state.term(),
@@ -407,6 +406,17 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
                     Status status = running.transferLeadershipTo(target);
                     return status.isOk() ? null : statusMapper.of(status);
                 });
+    }
+
+    /**
+     * A follower with a full disk counts as cold. After a failed transfer all do, because the
+     * preferred one may be far behind.
+     */
+    private Duration warmTime(long storeId) {
+        return transfers.wasRequestedIn(state.term())
+                        || connections.storesLowOnDiskSpace().contains(storeId)
+                ? Duration.ZERO
+                : connections.connectedTime(storeId);
     }
 
     @Override

@@ -48,6 +48,9 @@ public final class FamilyCompactor {
     /** On a full disk, pinned garbage is first compacted at this call. A power of two. */
     private static final int FIRST_PINNED_CALL = 4;
 
+    /** The intervals start again when the pinned garbage has grown by this factor. */
+    private static final double PINNED_GROWTH = 1.125;
+
     /** The options that decide how much space RocksDB's own compactions need. */
     private record JobLimits(
             long jobBytes,
@@ -63,7 +66,8 @@ public final class FamilyCompactor {
     private final GarbageEstimator estimator;
     private JobLimits limits;
     private long lastTombstones;
-    private long pinnedCalls; // that have found only pinned garbage on a full disk
+    private long pinnedCalls; // that have found nothing else to compact on a full disk
+    private long compactedPinnedBytes; // at the last attempt
     private long settledSequence = -1; // no work remained at this RocksDB sequence number
 
     /**
@@ -153,12 +157,12 @@ public final class FamilyCompactor {
         boolean complete =
                 estimator.update(layout, memtable(), deleted, diskFull, options::canceled);
         List<SstFile> selected = select(layout, diskFull);
+        boolean compacted = compact(selected);
         if (!diskFull) {
             pinnedCalls = 0;
-        } else if (selected.isEmpty()) {
-            selected = selectPinned(layout, added > 0 || !deleted.isEmpty());
+        } else if (!compacted) {
+            compacted = compact(selectPinned(layout));
         }
-        boolean compacted = compact(selected);
         // A deletion needs a second pass, in case RocksDB replaced a file during its measurement.
         boolean settled = complete && selected.isEmpty() && added == 0 && deleted.isEmpty();
         settledSequence = settled ? sequence : -1;
@@ -206,19 +210,22 @@ public final class FamilyCompactor {
      * Returns the files with pinned garbage, at doubling intervals. Only a compaction shows which
      * of that garbage was written after the snapshots, and can be dropped while they are open.
      */
-    private List<SstFile> selectPinned(SstLayout layout, boolean hasNewDeletes) {
+    private List<SstFile> selectPinned(SstLayout layout) {
         List<SstFile> pinned =
-                layout.files().reversed().stream().filter(estimator::hasPinnedGarbage).toList();
-        if (pinned.isEmpty()) {
-            return pinned;
-        }
-        if (hasNewDeletes && pinnedCalls >= FIRST_PINNED_CALL) {
+                layout.files().reversed().stream()
+                        .filter(file ->
+                                estimator.pinnedBytes(file)
+                                        > file.sizeBytes * MIN_GARBAGE_SHARE_ON_FULL_DISK)
+                        .toList();
+        long bytes = pinned.stream().mapToLong(estimator::pinnedBytes).sum();
+        if (pinnedCalls >= FIRST_PINNED_CALL && bytes > compactedPinnedBytes * PINNED_GROWTH) {
             pinnedCalls = 0;
         }
-        pinnedCalls++;
-        return pinnedCalls >= FIRST_PINNED_CALL && Long.bitCount(pinnedCalls) == 1
-                ? pinned
-                : List.of();
+        if (++pinnedCalls < FIRST_PINNED_CALL || Long.bitCount(pinnedCalls) > 1) {
+            return List.of();
+        }
+        compactedPinnedBytes = bytes;
+        return pinned;
     }
 
     private boolean compact(List<SstFile> files) throws RocksDBException {

@@ -214,9 +214,10 @@ final class GarbageEstimator {
         return last == null ? 0 : last.garbageBytes();
     }
 
-    /** Returns whether a file has garbage that an open snapshot may be able to read. */
-    boolean hasPinnedGarbage(SstFile file) {
-        return pinned.containsKey(file.path);
+    /** Returns the measured garbage of a file, if an open snapshot may be able to read it. */
+    long pinnedBytes(SstFile file) {
+        PinnedGarbage garbage = pinned.get(file.path);
+        return garbage == null ? 0 : garbage.bytes();
     }
 
     /** Returns how much of a file a compaction would rewrite, and measures it if necessary. */

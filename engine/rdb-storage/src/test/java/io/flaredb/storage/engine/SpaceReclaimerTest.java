@@ -234,6 +234,39 @@ class SpaceReclaimerTest {
         }
     }
 
+    @Test
+    void fullDiskRarelyRewritesDataThatASnapshotCanRead() throws Exception {
+        close();
+        try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 64)) {
+            open(disk.path().resolve("data"));
+            fill(KEYS);
+            try (var _ = engine.pin()) {
+                disk.fillUpTo(10 << 20);
+                deleteAll("keys");
+                await().until(() -> engine.replicas().notWritableReason() != null);
+                int rewrites = 0;
+
+                for (int call = 0; call < 40; call++) {
+                    apply(batch -> batch.delete(key(0)));
+                    List<Path> before = largeSstFiles(disk.path().resolve("data"));
+                    reclaimer.compactDeletedData();
+                    rewrites +=
+                            before.containsAll(largeSstFiles(disk.path().resolve("data"))) ? 0 : 1;
+                }
+
+                assertThat(rewrites).isBetween(1, 6);
+            } finally {
+                close();
+            }
+        }
+    }
+
+    private static List<Path> largeSstFiles(Path directory) throws IOException {
+        return sstFiles(directory).stream()
+                .filter(file -> file.toFile().length() > 10 * VALUE_BYTES)
+                .toList();
+    }
+
     private long tombstonesSkippedByCount() {
         return engine.rocks()
                 .use(store -> SkippedTombstones.during(store, () -> engine.count(KeyRange.ALL, 1)));
@@ -276,7 +309,11 @@ class SpaceReclaimerTest {
     }
 
     private List<Path> sstFiles() throws IOException {
-        try (Stream<Path> files = Files.list(temp.resolve("data"))) {
+        return sstFiles(temp.resolve("data"));
+    }
+
+    private static List<Path> sstFiles(Path directory) throws IOException {
+        try (Stream<Path> files = Files.list(directory)) {
             return files.filter(file -> file.toString().endsWith(".sst")).sorted().toList();
         }
     }
