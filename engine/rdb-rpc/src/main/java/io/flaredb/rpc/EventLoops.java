@@ -10,6 +10,7 @@ import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.netty.shaded.io.netty.util.concurrent.EventExecutor;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
@@ -60,12 +61,20 @@ public final class EventLoops implements AutoCloseable {
      * @throws IllegalStateException if the calling thread is not one of these event loops
      */
     public Executor current() {
+        return findCurrent()
+                .orElseThrow(() ->
+                        new IllegalStateException(
+                                "not on an event loop: " + Thread.currentThread()));
+    }
+
+    /** Like {@link #current}, but empty on another thread. */
+    public Optional<Executor> findCurrent() {
         for (EventExecutor loop : loops) {
             if (loop.inEventLoop()) {
-                return loop;
+                return Optional.of(loop);
             }
         }
-        throw new IllegalStateException("not on an event loop: " + Thread.currentThread());
+        return Optional.empty();
     }
 
     /** Returns a number that grows while one of {@link #all} loops runs tasks. */

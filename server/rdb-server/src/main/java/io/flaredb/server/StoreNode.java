@@ -65,14 +65,17 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -608,6 +611,14 @@ public final class StoreNode implements AutoCloseable {
 
     /** Returns the access to this store that its cluster client needs. */
     public ClusterClient.LocalRegions localRegions() {
+        return localRegions(Optional::empty);
+    }
+
+    /**
+     * The same for a store with event loops. The writes that one task of a loop starts, such as the
+     * prepares of a commit, are proposed together after it, and so share a disk sync.
+     */
+    ClusterClient.LocalRegions localRegions(Supplier<Optional<Executor>> currentLoop) {
         return new ClusterClient.LocalRegions() {
             @Override
             public @Nullable Region findLed(Bytes key) {
@@ -621,7 +632,8 @@ public final class StoreNode implements AutoCloseable {
 
             @Override
             public <Q, R> CompletableFuture<R> execute(KvMethod<Q, R> method, Q request) {
-                return handler.executeAsNode(method, request);
+                return handler.executeAsNode(
+                        method, request, currentLoop.get().orElse(WriteAdmission.UNBATCHED));
             }
         };
     }

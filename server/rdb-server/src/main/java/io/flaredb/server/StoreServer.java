@@ -189,7 +189,7 @@ public final class StoreServer implements AutoCloseable {
                 ClusterClient.connect(
                         this.endpoints,
                         options.environment().channelCredentials(),
-                        node.localRegions(),
+                        node.localRegions(loops::findCurrent),
                         loops.group());
         proxy =
                 new KvProxy(

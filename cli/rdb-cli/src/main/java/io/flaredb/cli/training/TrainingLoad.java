@@ -51,6 +51,7 @@ public final class TrainingLoad implements AutoCloseable {
                                         .build())
                         .toList();
         db = FlareDb.connect(endpoint.toString(), FlareDbOptions.defaults().withTimeout(TIMEOUT));
+        db.cluster().splitRegion(COPIES); // so that transactions span regions
     }
 
     /** Each round has about 11,000 requests. */
@@ -68,7 +69,6 @@ public final class TrainingLoad implements AutoCloseable {
                                 EtcdServer.DEFAULT_NAME,
                                 server.pdAddress().withPort(0));
                 var load = new TrainingLoad(server.pdAddress(), List.of(etcd.address()))) {
-            load.db.cluster().splitRegion(COPIES);
             load.send(1);
             try (var snapshot = load.db.snapshot()) {
                 var _ = snapshot.get(COPIES);

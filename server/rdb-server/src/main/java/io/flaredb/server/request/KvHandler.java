@@ -28,6 +28,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -264,11 +265,17 @@ public final class KvHandler {
      * @return fails with a {@link RegionException} after a region error
      */
     public <Q, R> CompletableFuture<R> executeAsNode(KvMethod<Q, R> method, Q request) {
+        return executeAsNode(method, request, WriteAdmission.UNBATCHED);
+    }
+
+    /** The same with a {@link RequestContext#writeExecutor}. */
+    public <Q, R> CompletableFuture<R> executeAsNode(
+            KvMethod<Q, R> method, Q request, Executor writeExecutor) {
         CompletableFuture<R> outcome = new CompletableFuture<>();
         execute(
                 method,
                 request,
-                () -> CallerIdentity.NODE,
+                new NodeContext(CallerIdentity.NODE, writeExecutor),
                 new Responder<>() {
                     @Override
                     public void respond(R response) {
@@ -288,6 +295,9 @@ public final class KvHandler {
                 });
         return outcome;
     }
+
+    private record NodeContext(CallerIdentity caller, Executor writeExecutor)
+            implements RequestContext {}
 
     /**
      * Stores delete the keys of a lease that {@code LeaseGet} does not find, and abort a
