@@ -28,6 +28,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.core.ConditionFactory;
+import org.awaitility.core.ConditionTimeoutException;
 
 /**
  * A placement driver of three members in this process, with the IDs 1 to 3.
@@ -71,6 +72,10 @@ public final class ThreeMembers implements AutoCloseable {
             members.serve(1, first, options);
             members.add(2);
             members.add(3);
+            // A member does not vote for one that its configuration lacks.
+            for (int id : IDS) {
+                eventually().until(() -> members.group(id).members().voters().size() == IDS.size());
+            }
             return members;
         } catch (RuntimeException | Error e) {
             members.close();
@@ -187,10 +192,20 @@ public final class ThreeMembers implements AutoCloseable {
     }
 
     public int awaitLeaderAmong(List<Integer> candidates) {
-        return eventually()
-                .until(
-                        () -> candidates.stream().filter(this::isLeader).findFirst().orElse(0),
-                        id -> id != 0);
+        try {
+            return eventually()
+                    .until(
+                            () -> candidates.stream().filter(this::isLeader).findFirst().orElse(0),
+                            id -> id != 0);
+        } catch (ConditionTimeoutException e) {
+            throw new AssertionError("no leader among " + candidates + ": " + describeMembers(), e);
+        }
+    }
+
+    private List<String> describeMembers() {
+        return running.keySet().stream()
+                .map(id -> id + " " + group(id).state() + " " + group(id).members())
+                .toList();
     }
 
     private boolean isLeader(int id) {
