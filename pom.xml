@@ -51,7 +51,7 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-11-22T00:00:00Z</project.build.outputTimestamp>
     <!-- The client library and the modules that it depends on override this with 17. -->
-    <maven.compiler.release>25</maven.compiler.release>
+    <maven.compiler.release>21</maven.compiler.release>
 
     <errorprone.version>2.50.0</errorprone.version>
     <googlejavaformat.version>2.0.0</googlejavaformat.version>
@@ -84,6 +84,9 @@
     <flaredb.test.checks>-g</flaredb.test.checks>
     <flaredb.format.phase>none</flaredb.format.phase>
 
+    <!-- Skips the shell scripts that prepare the build for bin/flaredb. -->
+    <flaredb.launcher.skip>false</flaredb.launcher.skip>
+
     <!-- Only -Pdist and -Pfull build the release archive. -->
     <flaredb.dist.skip>true</flaredb.dist.skip>
 
@@ -92,7 +95,7 @@
     <!-- Test JVMs are too short-lived to benefit from the C2 compiler. Disabling it saves a quarter of
          their CPU time. .mvn/jvm.config does the same for Maven, which halves the CPU time of
          compilation. The code cache and the metaspace are large enough to cause no collections. -->
-    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms1g -Xmx1g -XX:ReservedCodeCacheSize=240m -XX:MetaspaceSize=256m -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -Xlog:pagesize=off --sun-misc-unsafe-memory-access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
+    <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms1g -Xmx1g -XX:ReservedCodeCacheSize=240m -XX:MetaspaceSize=256m -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -Xlog:pagesize=off -Dsun.misc.unsafe.memory.access=allow -XX:+EnableDynamicAgentLoading</flaredb.test.jvm.flags>
     <!-- The number of test classes that run concurrently, each on one thread. Many tests mostly wait
          for elections and timeouts. -->
     <flaredb.test.classes>4</flaredb.test.classes>
@@ -564,7 +567,7 @@
               <arg>-XDcompilePolicy=simple</arg>
               <arg>--should-stop=ifError=FLOW</arg>
               <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
-              <!-- If Maven runs on JDK 25, it compiles in-process, and .mvn/jvm.config opens the
+              <!-- If Maven runs on JDK 21 or newer, it compiles in-process, and .mvn/jvm.config opens the
                    compiler's packages to Error Prone. Otherwise it forks javac for each module with
                    these flags. The forked JVM is too short-lived to benefit from the C2 compiler. -->
               <arg>-J-XX:TieredStopAtLevel=1</arg>
@@ -617,19 +620,19 @@
         <artifactId>maven-toolchains-plugin</artifactId>
         <version>3.3.0</version>
         <configuration>
-          <version>[25,)</version>
+          <version>[21,)</version>
         </configuration>
         <executions>
           <execution>
             <!-- The plugin's error has no configurable message, but Maven prints this ID with it. -->
-            <id>FlareDB requires JDK 25 or newer. If none is found, install one and set JAVA_HOME to its home directory</id>
+            <id>FlareDB requires JDK 21 or newer. If none is found, install one and set JAVA_HOME to its home directory</id>
             <inherited>false</inherited>
             <goals>
               <goal>select-jdk-toolchain</goal>
             </goals>
           </execution>
           <execution>
-            <id>requires-jdk-25</id>
+            <id>requires-jdk-21</id>
             <goals>
               <goal>select-jdk-toolchain</goal>
             </goals>
@@ -681,6 +684,7 @@
             <configuration>
               <executable>${project.basedir}/scripts/source-checksum.sh</executable>
               <outputFile>${project.build.directory}/sources.checksum</outputFile>
+              <skip>${flaredb.launcher.skip}</skip>
             </configuration>
           </execution>
         </executions>
@@ -705,6 +709,18 @@
           <scope>test</scope>
         </dependency>
       </dependencies>
+    </profile>
+    <profile>
+      <!-- Windows cannot run bin/flaredb. -->
+      <id>windows</id>
+      <activation>
+        <os>
+          <family>windows</family>
+        </os>
+      </activation>
+      <properties>
+        <flaredb.launcher.skip>true</flaredb.launcher.skip>
+      </properties>
     </profile>
     <profile>
       <!-- The build of bin/flaredb: downloads and runs no plugin that only checks the code. -->

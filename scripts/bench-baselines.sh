@@ -14,5 +14,5 @@ else
     echo "bench-baselines: building tools/compare" >&2
     (maven "$root" -Pcompare -pl :rdb-compare -am package -Dmaven.test.skip=true) >&2
 fi
-exec "$java_home/bin/java" --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
+exec "$java_home/bin/java" --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
     -cp "$root/tools/compare/target/rdb-compare.jar" io.flaredb.compare.baseline.BaselinesCommand "$@"

@@ -50,7 +50,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 set -m # Start JMH in its own process group.
 "$java_home/bin/java" --enable-native-access=ALL-UNNAMED \
-    --sun-misc-unsafe-memory-access=allow -Djava.io.tmpdir="$data" \
+    -Dsun.misc.unsafe.memory.access=allow -Djava.io.tmpdir="$data" \
     -cp "$root/tools/compare/target/test-classes:$root/tools/compare/target/classes:$(cat "$root/tools/compare/target/classpath")" \
     org.openjdk.jmh.Main "$@" &
 jmh=$!

@@ -25,6 +25,7 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 [ -z "${TOOLCHAIN_JAVA:-}" ] || FLAREDB_JAVA_HOME=${TOOLCHAIN_JAVA%/bin/java}
 is_to_build=yes java_home=
 find_java
+java_version=$(java_version_in "$java_home")
 tools=$java_home/bin
 umask 022
 
@@ -58,7 +59,7 @@ done
 
 # jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI, and
 # the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
-modules=$("$tools/jdeps" --print-module-deps --ignore-missing-deps --multi-release "$MIN_JAVA_VERSION" \
+modules=$("$tools/jdeps" --print-module-deps --ignore-missing-deps --multi-release "$java_version" \
     --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"
 modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
 "$tools/jlink" --add-modules "$modules" --strip-java-debug-attributes --no-header-files --no-man-pages \
@@ -69,7 +70,9 @@ modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
 # archive runs on other CPU models. It has the method profiles of a cluster under load. With little inlining,
 # more methods reach the optimizing compiler during the training.
 find "$stage" -name '*.jar' -exec touch -d '1 minute ago' {} +
-(
+if [ "$java_version" -lt 25 ]; then
+    echo "build-archive: Java $java_version has no ahead-of-time cache; build with JDK 25 for faster starts" >&2
+else (
     cd "$stage"
     FLAREDB_LOG_LEVEL=off FLAREDB_JAVA_OPTS="-XX:AOTCacheOutput=flaredb.aot \
         -XX:+UnlockDiagnosticVMOptions -XX:-AOTAdapterCaching -XX:TieredStopAtLevel=4 -XX:+UseG1GC \
@@ -77,6 +80,7 @@ find "$stage" -name '*.jar' -exec touch -d '1 minute ago' {} +
         -Dio.grpc.netty.shaded.io.netty.leakDetection.level=disabled" \
         bin/flaredb aot-train --rounds 15 >"$work/training.log" 2>&1
 ) || fail "the packaged program does not run; see $work/training.log"
+fi
 
 cd target
 tar --create --gzip --file "$work/archive" --directory "$work" --sort=name \

@@ -57,7 +57,7 @@ logs=${logs:-$work}
 mkdir -p "$logs" || exit 2
 
 "$java_home/bin/java" -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms512m -Xmx1g \
-    --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
+    --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
     -Djava.util.logging.config.file=/dev/null -cp "$checkout/cli/rdb-cli/target/flaredb.jar" \
     "$scripts/FullSize.java" "$launcher" "$work" "$logs" "$mib" &
 wait $!

@@ -64,7 +64,7 @@ if [ -z "$classpath" ]; then
 fi
 java=("$java_home/bin/java" -ea -Xmx1g -XX:+UseSerialGC -XX:-OmitStackTraceInFastThrow
     -XX:+EnableDynamicAgentLoading --enable-native-access=ALL-UNNAMED
-    --sun-misc-unsafe-memory-access=allow -cp "$classpath")
+    -Dsun.misc.unsafe.memory.access=allow -cp "$classpath")
 entry_point=io.flaredb.fuzz.JazzerEntryPoint
 
 known=$("${java[@]}" $entry_point | xargs) || exit 3

@@ -3,7 +3,7 @@
 #
 # This file must stay compatible with bash 3.2, the version that ships with macOS.
 
-readonly MIN_JAVA_VERSION=25
+readonly MIN_JAVA_VERSION=21
 
 # Prints the major version of the Java installation in directory $1, or nothing if there is none.
 # Reads the release file, which is faster than starting a JVM.
@@ -54,7 +54,7 @@ home_of() {
 
 # Sets java_home. If no suitable Java is installed, prints an error and returns 1.
 find_java() {
-    local dir path_java home=${HOME:-/nonexistent} script=${0##*/}
+    local dir version newest=0 path_java home=${HOME:-/nonexistent} script=${0##*/}
     if [ -n "${FLAREDB_JAVA_HOME:-}" ]; then # an explicit choice has no fallback
         use_if_suitable "$FLAREDB_JAVA_HOME" && return
         [ -x "$FLAREDB_JAVA_HOME/bin/java" ] && # may be a directory of symlinks (Homebrew)
@@ -69,8 +69,11 @@ find_java() {
         "$home"/Library/Java/JavaVirtualMachines/*/Contents/Home \
         /opt/homebrew/opt/openjdk*/libexec/openjdk.jdk/Contents/Home \
         /usr/local/opt/openjdk*/libexec/openjdk.jdk/Contents/Home; do
-        use_if_suitable "$dir" && return
+        # Take the newest, which starts and runs fastest.
+        version=$(java_version_in "$dir")
+        [ "${version:-0}" -le "$newest" ] || ! use_if_suitable "$dir" || newest=$version
     done
+    [ "$newest" = 0 ] || return 0
     if path_java=$(command -v java); then
         use_if_suitable "$(home_of "$path_java")" && return
     fi

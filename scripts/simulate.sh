@@ -53,6 +53,6 @@ mkdir -p $target || exit 3
 
 # Half of the time is spent in RocksDB, so the C2 compiler would cost more than it saves.
 exec "$java_home/bin/java" -Xms512m -Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
-    --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
+    --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
     -cp "$target/test-classes:$(cat $target/simulate.classpath)" io.flaredb.it.simulation.Simulate \
     "$seed" ${minutes:+$((minutes * 60))}

@@ -100,7 +100,7 @@ flock -s 9
 
 run=("$java_home/bin/java"
     -Xmx1g -Djava.awt.headless=true --enable-native-access=ALL-UNNAMED
-    --sun-misc-unsafe-memory-access=allow
+    -Dsun.misc.unsafe.memory.access=allow
     -cp "tests/rdb-it/target/test-classes:$(cat $classpath)" io.flaredb.it.torture.Torture
     --seed "$seed" --minutes "$minutes" --faults "$faults" --servers "$servers"
     --regions "$regions" --clients "$clients" --rate "$rate" --report "$report"

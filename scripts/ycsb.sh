@@ -155,7 +155,7 @@ properties() {
 # It runs in the background so that the script's signal handlers can stop it.
 ycsb() {
     properties "$3" >"$out/workload$3"
-    "$java_home/bin/java" --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
+    "$java_home/bin/java" --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
         -cp "$classpath" site.ycsb.Client "$1" -s \
         -db "io.flaredb.compare.ycsb.${2^}Binding" -P "$out/workload$3" \
         -p flaredb.pd="$pd" -p table="$2$round" -p recordcount="$records" \

@@ -17,7 +17,7 @@
          platforms it stays "none", and RocksDB extracts the library at every start. -->
     <rocksdb.native.file>none</rocksdb.native.file>
     <!-- Skips the ahead-of-time cache, which speeds up startup but adds seconds to the build. -->
-    <flaredb.aot.skip>false</flaredb.aot.skip>
+    <flaredb.aot.skip>${flaredb.launcher.skip}</flaredb.aot.skip>
     <!-- Picocli sets these fields. -->
     <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.Parameters,picocli.CommandLine.Option</errorprone.flags>
   </properties>
@@ -212,7 +212,8 @@
                 <FLAREDB_JAVA_OPTS>-XX:AOTCacheOutput=flaredb.aot -XX:+UnlockDiagnosticVMOptions -XX:-AOTRecordTraining</FLAREDB_JAVA_OPTS>
               </environmentVariables>
               <outputFile>${project.build.directory}/training.log</outputFile>
-              <!-- The cache is optional, so a failed training run does not fail the build. -->
+              <!-- The cache is optional, so a failed training run does not fail the build.
+                   It always fails before Java 25. -->
               <successCodes>
                 <successCode>0</successCode>
                 <successCode>1</successCode>

@@ -14,7 +14,7 @@
   <properties>
     <flaredb.module.name>io.flaredb.spring</flaredb.module.name>
     <maven.compiler.release>17</maven.compiler.release>
-    <maven.compiler.testRelease>25</maven.compiler.testRelease>
+    <maven.compiler.testRelease>21</maven.compiler.testRelease>
   </properties>
 
   <dependencies>

@@ -34,8 +34,8 @@ public class Session {
         } catch (RequestRejectedException e) {
             int java = Runtime.version().feature();
             expect(
-                    java < 25
-                            ? "an embedded FlareDB requires Java 25 or newer; this is Java " + java
+                    java < 21
+                            ? "an embedded FlareDB requires Java 21 or newer; this is Java " + java
                             : "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path, without rdb-client-shaded",
                     e.getMessage());
         }

@@ -83,7 +83,7 @@ public final class FlareDbTarget implements Target {
     private static OptionalLong newVersion(CasResult result) {
         return switch (result) {
             case CasResult.Swapped(long version) -> OptionalLong.of(version);
-            case CasResult.Conflict _ -> OptionalLong.empty();
+            case CasResult.Conflict unused -> OptionalLong.empty();
         };
     }
 

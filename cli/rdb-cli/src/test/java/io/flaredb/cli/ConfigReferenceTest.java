@@ -49,10 +49,10 @@ class ConfigReferenceTest {
             CommandSpec command = new CommandLine(type).getCommandSpec();
             for (ConfigKey key : ConfigKey.of(command)) {
                 commandsByRow
-                        .computeIfAbsent(key.name(), _ -> new LinkedHashMap<>())
+                        .computeIfAbsent(key.name(), unused -> new LinkedHashMap<>())
                         .computeIfAbsent(
                                 List.of(key.variable(), value(key), description(key)),
-                                _ -> new StringJoiner(", "))
+                                unused -> new StringJoiner(", "))
                         .add(command.name());
             }
         }

@@ -73,7 +73,7 @@ public interface FlareDb extends AutoCloseable {
     }
 
     /**
-     * Opens a store in this process, without any network access. Requires Java 25 and {@code
+     * Opens a store in this process, without any network access. Requires Java 21 and {@code
      * rdb-embedded} on the class path.
      *
      * @param dataDir the data directory, which is created if necessary. It has the same layout as

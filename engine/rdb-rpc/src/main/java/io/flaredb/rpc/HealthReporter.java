@@ -96,7 +96,7 @@ final class HealthReporter {
             return false;
         }
         long now = nanoClock.getAsLong();
-        return now - failingSinceNanos.computeIfAbsent(service, _ -> now) >= GRACE.toNanos();
+        return now - failingSinceNanos.computeIfAbsent(service, unused -> now) >= GRACE.toNanos();
     }
 
     private void report(String service, boolean serving) {

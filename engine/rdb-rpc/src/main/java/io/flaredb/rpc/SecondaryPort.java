@@ -121,7 +121,8 @@ public final class SecondaryPort implements AutoCloseable {
                         dedicatedTls == null
                                 ? PeerCertificate.reader(environment.accessControl())
                                 : PeerCertificate.reader(
-                                        environment.accessControl(), _ -> dedicatedTls.client()));
+                                        environment.accessControl(),
+                                        unused -> dedicatedTls.client()));
         interceptors = List.of(connections.admission(), authenticator);
         health = new HealthReporter(environment.clock()::nanoTime);
 

@@ -246,7 +246,7 @@ class HostileClientTest {
                                         GatedService.STREAM.toBuilder()
                                                 .setFullMethodName(UNREAD)
                                                 .build(),
-                                        (_, _) -> new ServerCall.Listener<>() {})
+                                        (unused, unused2) -> new ServerCall.Listener<>() {})
                                 .build();
         RpcServer server =
                 RpcServer.start(

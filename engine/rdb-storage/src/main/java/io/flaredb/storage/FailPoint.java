@@ -105,7 +105,7 @@ public enum FailPoint {
     private static final @Nullable Armed ARMED = Armed.parse(System.getProperty(PROPERTY));
 
     /** Lets the simulation crash a store at a fail point that its thread reaches. */
-    public static final ScopedValue<Consumer<FailPoint>> OBSERVER = ScopedValue.newInstance();
+    public static final ThreadLocal<@Nullable Consumer<FailPoint>> OBSERVER = new ThreadLocal<>();
 
     private record Armed(FailPoint point, AtomicLong remainingHits) {
         static @Nullable Armed parse(@Nullable String text) {
@@ -131,8 +131,9 @@ public enum FailPoint {
      * Halts the JVM if this fail point is triggered. No shutdown hook runs and nothing is flushed.
      */
     public void reached() {
-        if (OBSERVER.isBound()) {
-            OBSERVER.get().accept(this);
+        Consumer<FailPoint> observer = OBSERVER.get();
+        if (observer != null) {
+            observer.accept(this);
         }
         if (ARMED != null && ARMED.point == this && ARMED.remainingHits.decrementAndGet() == 0) {
             Runtime.getRuntime().halt(EXIT_CODE);

@@ -36,7 +36,7 @@ final class FlareDbExtension implements ParameterResolver {
         // A lookup also searches the parent contexts, so the key must identify the owner.
         return owner.getStore(NAMESPACE)
                 .computeIfAbsent(
-                        owner.getUniqueId(), _ -> TemporaryStore.open(), TemporaryStore.class)
+                        owner.getUniqueId(), unused -> TemporaryStore.open(), TemporaryStore.class)
                 .db();
     }
 

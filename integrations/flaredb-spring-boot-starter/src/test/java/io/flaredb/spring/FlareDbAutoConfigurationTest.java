@@ -115,14 +115,14 @@ class FlareDbAutoConfigurationTest {
         HostAndPort anyPort = HostAndPort.parse("127.0.0.1:0");
         try (var pd =
                         PlacementDriverServer.start(
-                                anyPort, directory.resolve("pd"), tls.get(), _ -> {});
-                var _ =
+                                anyPort, directory.resolve("pd"), tls.get(), unused -> {});
+                var ignored =
                         StoreServer.start(
                                 directory.resolve("store"),
                                 anyPort,
                                 List.of(pd.address()),
                                 StoreOptions.defaults().withEnvironment(tls.get()),
-                                _ -> {})) {
+                                unused -> {})) {
             var remote =
                     application(
                             "flaredb.endpoints=" + pd.address(),

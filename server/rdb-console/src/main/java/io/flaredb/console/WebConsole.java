@@ -86,7 +86,7 @@ public final class WebConsole implements AutoCloseable {
             routes.put(
                     path,
                     HttpRoute.get(
-                            sameOrigin(_ ->
+                            sameOrigin(unused ->
                                     CompletableFuture.completedFuture(StaticFiles.get(path)))));
         }
         for (ConsoleOperation operation : ConsoleOperation.values()) {
@@ -153,7 +153,7 @@ public final class WebConsole implements AutoCloseable {
         }
         return CompletableFuture.supplyAsync(
                         () -> execute(current, operation, user, call), Thread::startVirtualThread)
-                .whenComplete((_, _) -> permits.release());
+                .whenComplete((unused, unused2) -> permits.release());
     }
 
     private HttpReply execute(
@@ -173,12 +173,12 @@ public final class WebConsole implements AutoCloseable {
 
     private static int statusOf(FlareDbException failure) {
         return switch (failure) {
-            case InvalidRequestException _ -> 400;
-            case AccessDeniedException _ -> 403;
-            case RequestRejectedException _ -> 409;
-            case CorruptionException _ -> 500;
-            case UnavailableException _ -> 503;
-            case OutcomeUnknownException _ -> 504;
+            case InvalidRequestException unused -> 400;
+            case AccessDeniedException unused -> 403;
+            case RequestRejectedException unused -> 409;
+            case CorruptionException unused -> 500;
+            case UnavailableException unused -> 503;
+            case OutcomeUnknownException unused -> 504;
         };
     }
 

@@ -147,7 +147,7 @@ class WebConsoleTest {
     @Test
     void rejectsRequestsBeyondTheLimitButStillServesCachedViews() {
         var client = new CompletableFuture<FlareDb>();
-        console.start(_ -> client.join());
+        console.start(unused -> client.join());
         var first = send("/api/keys", "{}", Map.of());
         assertThat(call("keys", "{}")).startsWith("429 ");
         String session = call("session", "{}");
@@ -158,7 +158,7 @@ class WebConsoleTest {
     }
 
     private void start() {
-        console.start(_ -> FlareDb.openEmbedded(directory));
+        console.start(unused -> FlareDb.openEmbedded(directory));
     }
 
     /** Uses single quotes in the request and in the response. */

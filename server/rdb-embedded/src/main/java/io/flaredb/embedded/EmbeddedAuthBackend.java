@@ -45,7 +45,7 @@ record EmbeddedAuthBackend(EmbeddedBackend backend, PolicyAdmin admin) implement
             Deadline deadline) {
         return commit(
                 request.apply(ANY_CLUSTER),
-                _ -> PolicyChangeResponse.getDefaultInstance(),
+                unused -> PolicyChangeResponse.getDefaultInstance(),
                 deadline);
     }
 

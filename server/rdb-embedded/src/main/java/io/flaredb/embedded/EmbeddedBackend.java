@@ -279,7 +279,7 @@ final class EmbeddedBackend implements Backend {
     public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
         return stores(deadline)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
-                .thenCompose(_ ->
+                .thenCompose(unused ->
                         node.compactor()
                                 .compact()
                                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)

@@ -37,12 +37,16 @@ final class EmbeddedPdChange {
     private static Throwable toApiException(Throwable failure, String unknownOutcome) {
         String message = String.valueOf(failure.getMessage());
         return switch (failure) {
-            case PlacementDriverException.InvalidRequest _, PlacementDriverException.NotFound _ ->
+            case PlacementDriverException.InvalidRequest unused ->
                     new InvalidRequestException(message, failure);
-            case PlacementDriverException.Unavailable _, TimestampsUnavailableException _ ->
+            case PlacementDriverException.NotFound unused ->
+                    new InvalidRequestException(message, failure);
+            case PlacementDriverException.Unavailable unused ->
                     new OutcomeUnknownException(unknownOutcome + ": " + message, failure);
-            case PlacementDriverException _ -> new RequestRejectedException(message, failure);
-            case TimeoutException _ ->
+            case TimestampsUnavailableException unused ->
+                    new OutcomeUnknownException(unknownOutcome + ": " + message, failure);
+            case PlacementDriverException unused -> new RequestRejectedException(message, failure);
+            case TimeoutException unused ->
                     new OutcomeUnknownException(
                             unknownOutcome + ": the embedded store has not responded", failure);
             default -> failure;

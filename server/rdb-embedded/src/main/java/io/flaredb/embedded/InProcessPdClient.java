@@ -81,21 +81,13 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
         } catch (PlacementDriverException e) {
             String message = String.valueOf(e.getMessage());
             throw switch (e) {
-                case PlacementDriverException.Unavailable _, PlacementDriverException.NotLeader _ ->
+                case PlacementDriverException.Unavailable unused ->
                         PdException.unreachable(message, e);
-                case PlacementDriverException.AddressTaken _ ->
+                case PlacementDriverException.NotLeader unused ->
+                        PdException.unreachable(message, e);
+                case PlacementDriverException.AddressTaken unused ->
                         PdException.addressTaken(message, e);
-                case PlacementDriverException.InvalidRequest _,
-                        PlacementDriverException.WrongCluster _,
-                        PlacementDriverException.StoreInUse _,
-                        PlacementDriverException.NotEnoughStores _,
-                        PlacementDriverException.VersionMismatch _,
-                        PlacementDriverException.MembershipRejected _,
-                        PlacementDriverException.RecoveryRejected _,
-                        PlacementDriverException.PolicyRejected _,
-                        PlacementDriverException.BootstrapMismatch _,
-                        PlacementDriverException.NotFound _ ->
-                        PdException.rejected(message, e);
+                default -> PdException.rejected(message, e);
             };
         }
     }

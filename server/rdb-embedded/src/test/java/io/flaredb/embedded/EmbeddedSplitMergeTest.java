@@ -39,7 +39,7 @@ class EmbeddedSplitMergeTest extends SplitMergeContract {
                 List.of(
                         each -> each.cluster().splitRegion(KEY),
                         SplitMergeContract::mergeAll,
-                        _ -> {});
+                        unused -> {});
         int opened = 0;
         for (var change : changes) {
             try (FlareDb other = FlareDb.openEmbedded(directory, FlareDbContract.OPTIONS)) {

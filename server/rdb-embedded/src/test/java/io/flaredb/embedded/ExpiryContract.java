@@ -121,7 +121,7 @@ abstract class ExpiryContract {
                         value -> assertThat(value.ttl()).isPresent(),
                         value -> assertThat(value.lease()).contains(id));
         assertThat(cas.stale().get(KEY).orElseThrow().ttl()).isPresent();
-        assertThat(cas.update(NEIGHBOR, _ -> VALUE).lease()).contains(id);
+        assertThat(cas.update(NEIGHBOR, unused -> VALUE).lease()).contains(id);
     }
 
     @Test
@@ -286,7 +286,7 @@ abstract class ExpiryContract {
                 expiry -> cas.put(KEY, version(), VALUE, expiry),
                 expiry -> cas.put(KEY, VALUE, expiry),
                 expiry -> cas.increment(KEY, 1, expiry),
-                expiry -> cas.update(KEY, _ -> VALUE, expiry),
+                expiry -> cas.update(KEY, unused -> VALUE, expiry),
                 expiry -> cas.batch(List.of(CasOperation.swap(KEY, version(), VALUE, expiry))),
                 expiry -> cas.batch(List.of(CasOperation.put(KEY, VALUE, expiry))));
     }

@@ -120,7 +120,7 @@ class ForwardingTest {
                         HostAndPort.parse("127.0.0.1:0"),
                         List.of(HostAndPort.parse(cluster.placementAddress())),
                         OPTIONS,
-                        _ -> {});
+                        unused -> {});
         channel = channelTo(address(viaLeader()));
     }
 
@@ -428,7 +428,7 @@ class ForwardingTest {
                         HostAndPort.parse("127.0.0.1:0"),
                         List.of(HostAndPort.parse(lost.placementAddress())),
                         LocalCluster.DEFAULTS,
-                        _ -> {})) {
+                        unused -> {})) {
             lost.close();
             ManagedChannel toStore = channelTo(store.address().toString());
             try {

@@ -129,7 +129,7 @@ class LeaseFailoverTest {
 
             assertThat(db.cas().count(KEYS)).isZero();
             writes.forEach(write ->
-                    write.handle((_, failure) ->
+                    write.handle((unused, failure) ->
                                     failure == null
                                             ? null
                                             : assertThat(Futures.unwrap(failure))
@@ -155,8 +155,8 @@ class LeaseFailoverTest {
         Stream.generate(() -> db.leases().async().revoke(lease))
                 .limit(2)
                 .map(revoked ->
-                        revoked.exceptionally(_ -> null)
-                                .thenCompose(_ -> db.cas().async().count(KEYS)))
+                        revoked.exceptionally(unused -> null)
+                                .thenCompose(unused -> db.cas().async().count(KEYS)))
                 .toList()
                 .forEach(keysLeft -> assertThat(keysLeft.join()).isZero());
     }

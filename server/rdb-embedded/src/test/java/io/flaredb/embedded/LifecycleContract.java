@@ -93,7 +93,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
         assertThatThrownBy(() -> auth.createToken("alice", Duration.ZERO))
                 .isInstanceOf(InvalidRequestException.class);
 
-        restart(_ -> {});
+        restart(unused -> {});
         assertThat(db().auth().users())
                 .containsExactly(
                         new UserInfo("alice", List.of("app"), List.of(kept.info())),

@@ -168,16 +168,16 @@ abstract class RecipeContract {
         Bytes name = utf8("direct-executor");
         long first = db.cas().put(name, utf8("first holder"));
         CompletableFuture<HeldLock> working = new CompletableFuture<>();
-        var _ =
+        var unused =
                 enqueue(db, name)
                         .thenAccept(held -> {
                             working.complete(held);
                             testEnded.join();
                         });
-        var _ = db.cas().async().delete(name, first);
+        var unused2 = db.cas().async().delete(name, first);
         HeldLock held = result(working);
 
-        var _ = db.cas().async().delete(name, held.token());
+        var unused3 = db.cas().async().delete(name, held.token());
 
         result(lossOf(held));
         held.close();
@@ -193,7 +193,7 @@ abstract class RecipeContract {
                     testEnded.join();
                     task.run();
                 };
-        var _ = db.leases().async().grantUnmanaged(LONG_TTL);
+        var unused = db.leases().async().grantUnmanaged(LONG_TTL);
         result(blocked);
 
         assertThat(db.leases().renew(id)).isEqualTo(LONG_TTL);
@@ -272,7 +272,7 @@ abstract class RecipeContract {
     @Test
     void cancelledAndInterruptedWaitersLeaveTheQueue() throws Exception {
         Bytes name = utf8("cancel");
-        try (HeldLock _ = lock(db, name).acquire()) {
+        try (HeldLock ignored = lock(db, name).acquire()) {
             CompletableFuture<HeldLock> cancelled = enqueue(otherClient(), name);
             CompletableFuture<Throwable> failure = new CompletableFuture<>();
             Thread thread =
@@ -380,7 +380,7 @@ abstract class RecipeContract {
         Bytes name = utf8("election");
         Election election = db.recipes().election(name, LONG_TTL);
         List<String> seen = new CopyOnWriteArrayList<>();
-        try (Watch _ =
+        try (Watch ignored =
                 election.observe(
                         leader -> seen.add(leader.map(it -> it.value().utf8()).orElse("none")))) {
             awaitTrue(() -> !seen.isEmpty());

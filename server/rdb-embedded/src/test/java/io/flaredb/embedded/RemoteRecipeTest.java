@@ -135,7 +135,7 @@ class RemoteRecipeTest extends RecipeContract {
                 fast.add(
                         threads.submit(() -> {
                             while (!stop.get()) {
-                                try (HeldLock _ = lock.acquire()) {
+                                try (HeldLock ignored = lock.acquire()) {
                                     acquisitions.incrementAndGet();
                                 }
                             }
@@ -248,7 +248,7 @@ class RemoteRecipeTest extends RecipeContract {
     void closingAClientFailsItsWaitersAndRemovesTheirKeys() throws Exception {
         Bytes name = utf8("closed");
         FlareDb client = otherClient();
-        try (HeldLock _ = lock(db, name).acquire()) {
+        try (HeldLock ignored = lock(db, name).acquire()) {
             CompletableFuture<HeldLock> waiter = enqueue(client, name);
 
             client.close();

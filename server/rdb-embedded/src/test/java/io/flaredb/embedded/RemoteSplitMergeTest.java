@@ -147,7 +147,9 @@ class RemoteSplitMergeTest extends SplitMergeContract {
                                                             .getIncremented()
                                                             .getValue())
                                             .isEqualTo(round),
-                            _ -> writeScanAndDelete(stub.withDeadlineAfter(1, TimeUnit.MINUTES))));
+                            unused ->
+                                    writeScanAndDelete(
+                                            stub.withDeadlineAfter(1, TimeUnit.MINUTES))));
         } finally {
             channel.shutdownNow();
         }
@@ -210,7 +212,7 @@ class RemoteSplitMergeTest extends SplitMergeContract {
         Map<Bytes, List<Long>> seen = new ConcurrentHashMap<>();
         CompletableFuture<Void> unblocked = new CompletableFuture<>();
 
-        try (var _ =
+        try (var ignored =
                 db.watches()
                         .watch(
                                 KeyRange.ALL,
@@ -219,7 +221,7 @@ class RemoteSplitMergeTest extends SplitMergeContract {
                                     if (event instanceof WatchEvent.Put put) {
                                         seen.computeIfAbsent(
                                                         put.key(),
-                                                        _ -> new CopyOnWriteArrayList<>())
+                                                        unused -> new CopyOnWriteArrayList<>())
                                                 .add(put.version());
                                     }
                                 })) {

@@ -113,7 +113,7 @@ class RestoreFailureTest {
 
     @Test
     void raisesTheNumberOfReplicasToThatOfTheBackup() {
-        try (var _ = cluster.addStore()) {
+        try (var ignored = cluster.addStore()) {
             db.cluster().pauseScheduler("repair");
             db.cluster().setReplicas(2);
             Path other = backup.resolveSibling("other");
@@ -186,7 +186,7 @@ class RestoreFailureTest {
                             () -> hasty.cas().stale().get(key),
                             () -> hasty.raw().count(KeyRange.ALL),
                             () -> hasty.raw().put(key, key),
-                            () -> hasty.watches().watch(key, _ -> {}),
+                            () -> hasty.watches().watch(key, unused -> {}),
                             () -> hasty.snapshot())) {
                 // On a slow machine, a request can time out before it is rejected.
                 await().atMost(Duration.ofSeconds(30))
@@ -253,7 +253,8 @@ class RestoreFailureTest {
         db.raw().put(utf8("a"), utf8("a"));
         Path failed = backup.resolveSibling("failed");
         BackupOptions options =
-                BackupOptions.DEFAULT.withProgress((_, _, _) -> cluster.restart(() -> {}));
+                BackupOptions.DEFAULT.withProgress(
+                        (unused, unused2, unused3) -> cluster.restart(() -> {}));
 
         assertThatThrownBy(() -> db.backups().create(failed, options))
                 .isInstanceOf(UnavailableException.class)
@@ -294,7 +295,7 @@ class RestoreFailureTest {
                         Proxy.newProxyInstance(
                                 getClass().getClassLoader(),
                                 new Class<?>[] {Backend.class},
-                                (_, method, arguments) -> {
+                                (unused, method, arguments) -> {
                                     if (method.getName().equals("kv")
                                             && requests.incrementAndGet() == request) {
                                         action.run();

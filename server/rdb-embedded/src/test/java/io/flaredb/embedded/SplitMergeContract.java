@@ -170,12 +170,12 @@ abstract class SplitMergeContract {
                 List.of(
                         this::writeReadAndDelete,
                         this::attachAndRevoke,
-                        _ -> readSnapshot(),
+                        unused -> readSnapshot(),
                         round -> assertThat(incrementAll()).containsOnly(round - 1),
                         round ->
                                 assertThat(db.cas().increment(utf8("q/count"), 1).value())
                                         .isEqualTo(round),
-                        _ -> assertThat(db.cluster().health().problems()).isEmpty()));
+                        unused -> assertThat(db.cluster().health().problems()).isEmpty()));
     }
 
     @Test
@@ -187,7 +187,7 @@ abstract class SplitMergeContract {
 
         runUnderSplitsAndMerges(
                 List.of(
-                        _ -> incrementAll(),
+                        unused -> incrementAll(),
                         round -> {
                             backups.add(directory.resolve("backup" + round));
                             BackupInfo backup = db.backups().create(backups.getLast());
@@ -211,7 +211,9 @@ abstract class SplitMergeContract {
         try (ExecutorService threads = Executors.newCachedThreadPool()) {
             var changes =
                     CompletableFuture.runAsync(
-                            () -> IntStream.range(0, 5).forEach(_ -> afterSplitAndMerge(() -> {})),
+                            () ->
+                                    IntStream.range(0, 5)
+                                            .forEach(unused -> afterSplitAndMerge(() -> {})),
                             threads);
             workloads.stream()
                     .map(each ->
@@ -219,7 +221,7 @@ abstract class SplitMergeContract {
                                     () ->
                                             IntStream.iterate(
                                                             1,
-                                                            _ -> !changes.isDone(),
+                                                            unused -> !changes.isDone(),
                                                             round -> round + 1)
                                                     .forEach(each),
                                     threads))
@@ -299,6 +301,7 @@ abstract class SplitMergeContract {
     }
 
     private static Map<Bytes, Bytes> entries(String suffix, Bytes value) {
-        return KEYS.stream().collect(Collectors.toMap(key -> key.concat(utf8(suffix)), _ -> value));
+        return KEYS.stream()
+                .collect(Collectors.toMap(key -> key.concat(utf8(suffix)), unused -> value));
     }
 }

@@ -153,7 +153,7 @@ abstract class TransactionContract {
                                 db.tso().next(),
                                 commit(tx -> tx.put(Z, Z)),
                                 commit(tx -> tx.get(Z)),
-                                commit(_ -> {}),
+                                commit(unused -> {}),
                                 db.tso().next()))
                 .isSorted()
                 .doesNotHaveDuplicates();
@@ -262,7 +262,7 @@ abstract class TransactionContract {
     @Test
     void watchersSeeOnlyCommittedWrites() throws Exception {
         BlockingQueue<Bytes> values = new LinkedBlockingQueue<>();
-        try (var _ =
+        try (var ignored =
                 db.watches()
                         .watch(
                                 KeyRange.startingWith(M),

@@ -134,11 +134,11 @@ class TypedKvTest {
     void everyWriteCanSetAnExpiryAndOtherwiseKeepsIt() {
         numbers.put("a", 1L, HOUR);
         numbers.put("b", 0, 1L, HOUR);
-        numbers.update("c", _ -> 1L, HOUR);
+        numbers.update("c", unused -> 1L, HOUR);
         numbers.increment("d", 1, HOUR);
         numbers.async().put("e", 1L, HOUR).join();
         numbers.async().put("f", 0, 1L, HOUR).join();
-        numbers.async().update("g", _ -> 1L, HOUR).join();
+        numbers.async().update("g", unused -> 1L, HOUR).join();
         numbers.async().increment("h", 1, HOUR).join();
         numbers.put("a", 2L);
 
@@ -180,13 +180,13 @@ class TypedKvTest {
         String key = "ü".repeat(100);
         long version = texts.put(key, "many");
 
-        assertThatThrownBy(() -> numbers.update(key, _ -> 1L))
+        assertThatThrownBy(() -> numbers.update(key, unused -> 1L))
                 .isInstanceOfSatisfying(
                         DecodingException.class,
                         e -> assertThat(e.key()).isEqualTo(utf8(prefix + key)))
                 .hasMessageStartingWith(
                         "cannot decode the value of key \"%s\": \"many\" is not", prefix + key);
-        assertThat(failureOf(numbers.async().update(key, _ -> 1L)))
+        assertThat(failureOf(numbers.async().update(key, unused -> 1L)))
                 .isInstanceOf(DecodingException.class);
         assertThat(numbers.get(key).orElseThrow().version()).isEqualTo(version);
     }
@@ -212,10 +212,10 @@ class TypedKvTest {
                 db.typed(
                         prefix,
                         Codec.of(
-                                _ -> {
+                                unused -> {
                                     throw new IOException("first line\nsecond line");
                                 },
-                                _ -> ""));
+                                unused -> ""));
 
         assertThatThrownBy(() -> broken.put("k", "v"))
                 .hasMessage("cannot encode the value of key \"%sk\": first line", prefix)
@@ -232,7 +232,7 @@ class TypedKvTest {
         long version = numbers.put("a", 1L);
         BlockingQueue<TypedEvent<Long>> events = new LinkedBlockingQueue<>();
         TypedEvent<Long> synced;
-        try (Watch _ = numbers.watch(WatchOptions.DEFAULT.withInitialState(), events::add)) {
+        try (Watch ignored = numbers.watch(WatchOptions.DEFAULT.withInitialState(), events::add)) {
             assertThat(events.take())
                     .matches(e -> e.isInitial() && e.key().equals("a") && e.value() == 1);
             synced = events.take();
@@ -241,7 +241,8 @@ class TypedKvTest {
         numbers.delete("a", version);
         numbers.put("b", 2L, Expiry.after(Duration.ofMillis(1)));
 
-        try (Watch _ = numbers.watch(WatchOptions.DEFAULT.from(synced.cursor()), events::add)) {
+        try (Watch ignored =
+                numbers.watch(WatchOptions.DEFAULT.from(synced.cursor()), events::add)) {
             assertThat(events.take())
                     .matches(e -> e.type() == TypedEvent.Type.DELETE && e.version() == version);
             assertThat(events.take())
@@ -266,7 +267,7 @@ class TypedKvTest {
                     }
                 };
 
-        try (Watch _ = numbers.watch("k", WatchOptions.DEFAULT, listener)) {
+        try (Watch ignored = numbers.watch("k", WatchOptions.DEFAULT, listener)) {
             texts.put("k2", "not watched");
             texts.put("k", "many");
 
@@ -279,14 +280,14 @@ class TypedKvTest {
     @Test
     void cacheReportsRegistrationsToItsCurrentListeners() throws InterruptedException {
         BlockingQueue<String> changes = new LinkedBlockingQueue<>();
-        TypedCache.Listener<Long> removed = (_, _) -> changes.add("removed listener");
+        TypedCache.Listener<Long> removed = (unused, unused2) -> changes.add("removed listener");
         try (TypedCache<Long> cache = numbers.cache()) {
             cache.addListener(removed);
             cache.addListener((key, entry) ->
                     changes.add(key + "=" + entry.map(TypedEntry::value).orElse(0L)));
             cache.removeListener(removed);
 
-            try (Registration _ = numbers.register("port", 80L)) {
+            try (Registration ignored = numbers.register("port", 80L)) {
                 assertThat(changes.take()).isEqualTo("port=80");
                 assertThat(cache.get("port").orElseThrow().value()).isEqualTo(80);
                 assertThatThrownBy(() -> numbers.cache(1))
@@ -353,6 +354,6 @@ class TypedKvTest {
 
     /** Returns the failure as a dependent stage sees it, without unwrapping. */
     private static Throwable failureOf(CompletableFuture<?> future) {
-        return future.handle((_, error) -> error).join();
+        return future.handle((unused, error) -> error).join();
     }
 }

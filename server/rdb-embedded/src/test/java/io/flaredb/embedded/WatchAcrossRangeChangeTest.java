@@ -68,7 +68,7 @@ class WatchAcrossRangeChangeTest {
     }
 
     private WatchCursor cursor() {
-        try (Watch watch = db.watches().watch(KeyRange.ALL, _ -> {})) {
+        try (Watch watch = db.watches().watch(KeyRange.ALL, unused -> {})) {
             return watch.cursor();
         }
     }
@@ -96,7 +96,7 @@ class WatchAcrossRangeChangeTest {
 
     private List<WatchEvent> assertResumes(WatchCursor cursor, List<WatchEvent> before) {
         Queue<WatchEvent> events = new ConcurrentLinkedQueue<>(before);
-        try (var _ =
+        try (var ignored =
                 db.watches()
                         .watch(
                                 KeyRange.ALL,
@@ -169,7 +169,7 @@ class WatchAcrossRangeChangeTest {
 
         mergeAt(0);
         Queue<WatchEvent> events = new ConcurrentLinkedQueue<>();
-        try (var _ =
+        try (var ignored =
                 db.watches().watch(KeyRange.ALL, WatchOptions.DEFAULT.from(first), events::add)) {
             await().atMost(DEADLINE)
                     .until(() ->
@@ -187,14 +187,14 @@ class WatchAcrossRangeChangeTest {
             db.raw().put(X, X);
         }
         WatchCursor cursor;
-        try (Watch watch = db.watches().watch(A, _ -> {})) {
+        try (Watch watch = db.watches().watch(A, unused -> {})) {
             cursor = watch.cursor();
         }
         put(A, 1);
         mergeAt(0);
         put(A, 1);
         Queue<WatchEvent> events = new ConcurrentLinkedQueue<>();
-        try (var _ = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
+        try (var ignored = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
             assertComplete(events);
         }
     }
@@ -220,7 +220,7 @@ class WatchAcrossRangeChangeTest {
         await().atMost(DEADLINE)
                 .until(() -> meters.get("flaredb.watch.history.bytes").gauge().value() <= 64 << 10);
         WatchCursor cursor;
-        try (Watch watch = db.watches().watch(A, _ -> {})) {
+        try (Watch watch = db.watches().watch(A, unused -> {})) {
             cursor = watch.cursor();
         }
         put(A, 1);
@@ -229,7 +229,7 @@ class WatchAcrossRangeChangeTest {
         mergeAt(0);
 
         Queue<WatchEvent> events = new ConcurrentLinkedQueue<>();
-        try (var _ = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
+        try (var ignored = db.watches().watch(A, WatchOptions.DEFAULT.from(cursor), events::add)) {
             assertComplete(events);
         }
         var resynced = new CompletableFuture<KeyRange>();
@@ -239,7 +239,7 @@ class WatchAcrossRangeChangeTest {
                         resynced.complete(resync.range());
                     }
                 };
-        try (var _ =
+        try (var ignored =
                 db.watches().watch(KeyRange.ALL, WatchOptions.DEFAULT.from(trimmed), listener)) {
             assertThat(resynced).succeedsWithin(DEADLINE).isEqualTo(new KeyRange(M, X));
         }
@@ -258,7 +258,7 @@ class WatchAcrossRangeChangeTest {
                         resynced.complete(resync.range());
                     }
                 };
-        try (var _ = db.watches().watch(KeyRange.ALL, listener)) {
+        try (var ignored = db.watches().watch(KeyRange.ALL, listener)) {
             for (int i = 0; i < 200; i++) {
                 put(A, 1);
             }

@@ -220,7 +220,7 @@ abstract class WatchContract {
     @Test
     void unservablePositionResyncsOnlyItsRegionAndTheWatchContinues() throws Exception {
         List.of("c", "h", "q").forEach(key -> put(key, "0"));
-        WatchCursor cursor = watch(WatchOptions.DEFAULT, _ -> {}).cursor();
+        WatchCursor cursor = watch(WatchOptions.DEFAULT, unused -> {}).cursor();
         List<UnaryOperator<SubrangeState>> changes =
                 List.of(
                         s -> new SubrangeState(s.range(), s.regionId(), 99, s.index(), 0, null),
@@ -250,7 +250,7 @@ abstract class WatchContract {
 
     @Test
     void rejectsBadInput() {
-        WatchCursor cursor = watch(WatchOptions.DEFAULT, _ -> {}).cursor();
+        WatchCursor cursor = watch(WatchOptions.DEFAULT, unused -> {}).cursor();
         CursorState foreign =
                 new CursorState(
                         LazyCursor.stateOf(cursor).clusterId() + 1,
@@ -260,13 +260,14 @@ abstract class WatchContract {
         assertThatThrownBy(() -> record(from(new LazyCursor(() -> foreign))))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessageContaining("another cluster");
-        assertThatThrownBy(() -> db.watches().watch(utf8("k"), from(cursor), _ -> {}))
+        assertThatThrownBy(() -> db.watches().watch(utf8("k"), from(cursor), unused -> {}))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessageContaining("not of the key \"k\"");
-        assertThatThrownBy(() -> db.watches().watch(new KeyRange(utf8("b"), utf8("a")), _ -> {}))
+        assertThatThrownBy(
+                        () -> db.watches().watch(new KeyRange(utf8("b"), utf8("a")), unused -> {}))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessageContaining("the start must be less than the end");
-        assertThatThrownBy(() -> db.watches().watch(Bytes.EMPTY, _ -> {}))
+        assertThatThrownBy(() -> db.watches().watch(Bytes.EMPTY, unused -> {}))
                 .isInstanceOf(InvalidRequestException.class);
     }
 
@@ -287,7 +288,7 @@ abstract class WatchContract {
         WatchRecorder fast = record(WatchOptions.DEFAULT);
 
         String value = "v".repeat(200_000); // together more than a flow control window
-        List<Long> versions = IntStream.range(0, 12).mapToObj(_ -> put("h", value)).toList();
+        List<Long> versions = IntStream.range(0, 12).mapToObj(unused -> put("h", value)).toList();
         fast.next(versions.size());
         release.complete(null);
 
@@ -304,7 +305,7 @@ abstract class WatchContract {
         db.watches()
                 .watch(
                         utf8("a"),
-                        _ -> {
+                        unused -> {
                             db.watches().watch(utf8("z"), inner);
                             put("z", "1");
                         });
@@ -350,7 +351,7 @@ abstract class WatchContract {
         reopen();
 
         assertThat(await(recorder.error)).hasMessage("this client is closed");
-        assertThatThrownBy(() -> closed.watches().watch(RANGE, _ -> {}))
+        assertThatThrownBy(() -> closed.watches().watch(RANGE, unused -> {}))
                 .isInstanceOf(RequestRejectedException.class);
         put("h", "2");
         WatchRecorder resumed = record(from(cursor));

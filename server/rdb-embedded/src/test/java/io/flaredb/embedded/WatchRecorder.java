@@ -82,7 +82,7 @@ final class WatchRecorder implements WatchListener {
                             + resync.range().startInclusive().utf8()
                             + ".."
                             + resync.range().endExclusive().utf8();
-            case WatchEvent.Synced _ -> "synced";
+            case WatchEvent.Synced unused -> "synced";
         };
     }
 

@@ -67,7 +67,8 @@ class WatchResumeTest {
 
     private HostAndPort startPd() {
         Path dataDir = directory.resolve("pd");
-        return own(PlacementDriverServer.start(ANY_PORT, dataDir, PdOptions.defaults(), _ -> {}))
+        return own(PlacementDriverServer.start(
+                        ANY_PORT, dataDir, PdOptions.defaults(), unused -> {}))
                 .address();
     }
 
@@ -91,7 +92,7 @@ class WatchResumeTest {
                                                 ANY_PORT,
                                                 List.of(pd),
                                                 options,
-                                                _ -> {}),
+                                                unused -> {}),
                                 task -> Thread.ofPlatform().start(task)))
                 .toList()
                 .forEach(store -> own(store.join()));
@@ -139,7 +140,9 @@ class WatchResumeTest {
     void embeddedStoreServesACursorAfterReopeningUntilItsChangesExpire() throws Exception {
         WatchOptions stored;
         try (FlareDb db = FlareDb.openEmbedded(directory, FlareDbContract.OPTIONS)) {
-            stored = WatchOptions.DEFAULT.from(db.watches().watch(KeyRange.ALL, _ -> {}).cursor());
+            stored =
+                    WatchOptions.DEFAULT.from(
+                            db.watches().watch(KeyRange.ALL, unused -> {}).cursor());
             db.cas().delete(KEY, db.cas().put(KEY, utf8("1")));
         }
         try (FlareDb db = FlareDb.openEmbedded(directory, FlareDbContract.OPTIONS)) {
@@ -157,7 +160,7 @@ class WatchResumeTest {
     private static WatchEvent firstEvent(FlareDb db, WatchOptions options)
             throws InterruptedException {
         WatchRecorder events = new WatchRecorder();
-        try (var _ = db.watches().watch(KeyRange.ALL, options, events)) {
+        try (var ignored = db.watches().watch(KeyRange.ALL, options, events)) {
             return events.next();
         }
     }
@@ -203,7 +206,7 @@ class WatchResumeTest {
                                 List.of(pd),
                                 LocalCluster.DEFAULTS,
                                 List.of(),
-                                _ -> {}));
+                                unused -> {}));
         relay.forwardTo(store.addresses().listen().port());
         store.join();
         FlareDbOptions measured =
@@ -235,12 +238,12 @@ class WatchResumeTest {
                             release.join();
                             recorder.onEvent(event);
                         });
-        assertThatThrownBy(() -> db.watches().watch(KEY, _ -> {}))
+        assertThatThrownBy(() -> db.watches().watch(KEY, unused -> {}))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessageContaining("too many watches");
 
         Bytes value = Bytes.wrap(new byte[1 << 20]);
-        IntStream.range(0, 24).forEach(_ -> db.cas().put(KEY, value)); // exceeds all windows
+        IntStream.range(0, 24).forEach(unused -> db.cas().put(KEY, value)); // exceeds all windows
         db.cas().put(KEY, utf8("last"));
         Awaitility.await()
                 .until(() -> meters.get("flaredb.watch.history.bytes").gauge().value() <= 2 << 20);

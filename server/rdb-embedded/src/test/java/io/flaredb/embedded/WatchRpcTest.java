@@ -92,7 +92,7 @@ class WatchRpcTest {
                         HostAndPort.parse("127.0.0.1:0"),
                         List.of(HostAndPort.parse(cluster.placementAddress())),
                         WatchContract.STORE_OPTIONS.withWatchLimits(LIMITS),
-                        _ -> {});
+                        unused -> {});
     }
 
     @AfterAll
@@ -207,7 +207,7 @@ class WatchRpcTest {
 
     private void assertFails(WatchRequest request, String message) {
         // A slow rejection of a cursor follows responses that repeat the cursor.
-        assertThatThrownBy(() -> watch(request).forEachRemaining(_ -> {}))
+        assertThatThrownBy(() -> watch(request).forEachRemaining(unused -> {}))
                 .hasMessageStartingWith(message);
     }
 
@@ -221,7 +221,7 @@ class WatchRpcTest {
 
     @Test
     void limitsTheNumberOfOpenWatches() {
-        IntStream.range(0, LIMITS.maxWatches()).forEach(_ -> watch(ALL));
+        IntStream.range(0, LIMITS.maxWatches()).forEach(unused -> watch(ALL));
         assertFails(ALL, "FAILED_PRECONDITION: too many watches");
 
         disconnect();
@@ -255,7 +255,7 @@ class WatchRpcTest {
                 CompletableFuture<Void> blocked = new CompletableFuture<>();
                 startWatcher(
                         manager,
-                        _ -> {
+                        unused -> {
                             blocked.complete(null);
                             finished.join();
                         });
@@ -265,19 +265,19 @@ class WatchRpcTest {
             CompletableFuture<Integer> deliveredBeforeOther = new CompletableFuture<>();
             // An empty range fails in the watcher's first task.
             KeyRange empty = new KeyRange(utf8("b"), utf8("a"));
-            RangeWatcher other = manager.newWatcher(empty, WatchOptions.DEFAULT, _ -> {});
+            RangeWatcher other = manager.newWatcher(empty, WatchOptions.DEFAULT, unused -> {});
             Set<Thread> threads = ConcurrentHashMap.newKeySet();
             CompletableFuture<Void> trigger = new CompletableFuture<>();
-            var _ =
-                    trigger.thenCompose(_ -> other.start(Deadline.after(TIMEOUT)))
-                            .whenComplete((_, _) -> {
+            var unused =
+                    trigger.thenCompose(unused2 -> other.start(Deadline.after(TIMEOUT)))
+                            .whenComplete((unused2, unused3) -> {
                                 threads.add(Thread.currentThread());
                                 deliveredBeforeOther.complete(delivered.get());
                             });
 
             startWatcher(
                     manager,
-                    _ -> {
+                    unused2 -> {
                         threads.add(Thread.currentThread());
                         delivered.incrementAndGet();
                         trigger.complete(null);
@@ -304,7 +304,7 @@ class WatchRpcTest {
 
     private List<Long> putLargeValues() {
         Bytes value = Bytes.wrap(new byte[300_000]);
-        return IntStream.range(0, 6).mapToObj(_ -> db.cas().put(utf8("h"), value)).toList();
+        return IntStream.range(0, 6).mapToObj(unused -> db.cas().put(utf8("h"), value)).toList();
     }
 
     @Test

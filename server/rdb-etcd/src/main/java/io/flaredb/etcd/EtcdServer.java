@@ -204,7 +204,7 @@ public final class EtcdServer implements AutoCloseable {
             return;
         }
         node.isolate(namespace, Deadline.after(SPLIT_TIMEOUT))
-                .whenComplete((_, error) -> {
+                .whenComplete((unused, error) -> {
                     if (error == null) {
                         isolated.complete(true);
                         return;

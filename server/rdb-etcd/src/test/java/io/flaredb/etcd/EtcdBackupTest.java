@@ -71,7 +71,7 @@ class EtcdBackupTest {
         }
 
         void grant(long id, long ttl) {
-            var _ =
+            var unused =
                     etcd.leases()
                             .leaseGrant(
                                     LeaseGrantRequest.newBuilder().setID(id).setTTL(ttl).build());
@@ -83,7 +83,7 @@ class EtcdBackupTest {
                     .scanChanges(
                             ChangePosition.startOf(0),
                             ChangePosition.startOf(Long.MAX_VALUE),
-                            _ -> ++count[0] > 0);
+                            unused -> ++count[0] > 0);
             return count[0];
         }
     }
@@ -106,7 +106,7 @@ class EtcdBackupTest {
         source.write(LONG_KEY + 2, "", 0);
         source.db.backups().create(root.resolve("full"));
         source.write("a", "2", 7);
-        var _ = source.etcd.kv().deleteRange(delete("gone", "").build());
+        var unused = source.etcd.kv().deleteRange(delete("gone", "").build());
         BackupInfo info =
                 source.db
                         .backups()
@@ -114,7 +114,7 @@ class EtcdBackupTest {
                                 root.resolve("next"),
                                 BackupOptions.DEFAULT
                                         .withBase(root.resolve("full"))
-                                        .withProgress((_, done, total) ->
+                                        .withProgress((unused2, done, total) ->
                                                 assertThat(done).isLessThanOrEqualTo(total)));
         List<KeyValue> expected = source.all().getKvsList();
         long lost = source.write("lost", "", 0);
@@ -205,7 +205,7 @@ class EtcdBackupTest {
         source.db.backups().create(root.resolve("newer"));
         Node target = start();
         RestoreOptions failing =
-                RestoreOptions.DEFAULT.withProgress((stage, _, _) -> {
+                RestoreOptions.DEFAULT.withProgress((stage, unused, unused2) -> {
                     if (stage == BackupProgress.Stage.LOAD) {
                         throw new UnavailableException("interrupted");
                     }
@@ -219,7 +219,7 @@ class EtcdBackupTest {
                 .backups()
                 .restore(
                         root.resolve("older"),
-                        RestoreOptions.DEFAULT.withProgress((stage, _, _) -> {
+                        RestoreOptions.DEFAULT.withProgress((stage, unused, unused2) -> {
                             if (stage == BackupProgress.Stage.LOAD) {
                                 long loaded = appliedIndex(target);
                                 await().until(() -> appliedIndex(target) > loaded + 2);
@@ -239,7 +239,7 @@ class EtcdBackupTest {
         long region = regionOf(node).id();
         long first = node.db.cluster().stores().getFirst().id();
         long second;
-        try (StoreServer _ =
+        try (StoreServer ignored =
                 StoreServer.start(
                         root.resolve("second"),
                         ServerAddress.of(new HostAndPort("127.0.0.1", 0)),

@@ -305,7 +305,7 @@ public final class StoreServer implements AutoCloseable {
         long deadlineNanos = scheduler.nanoTime() + timeout.toNanos();
         do {
             try {
-                var _ = node.checkRegistration(pd, address().toString());
+                var unused = node.checkRegistration(pd, address().toString());
                 return;
             } catch (PdException e) {
                 if (e.isRejection()) {

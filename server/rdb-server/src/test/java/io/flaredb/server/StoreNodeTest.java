@@ -86,7 +86,7 @@ class StoreNodeTest {
     @Test
     void reportsNewMembershipWithoutWaitingForTheNextHeartbeat() {
         StoreOptions options = OPTIONS.withHeartbeatInterval(Duration.ofMinutes(1));
-        try (StoreNode node = StoreNode.open(dataDir, options, _ -> {})) {
+        try (StoreNode node = StoreNode.open(dataDir, options, unused -> {})) {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
 
@@ -236,7 +236,7 @@ class StoreNodeTest {
     @Test
     void doesNotJoinAClusterOfAnEarlierBuild() {
         pd.clusterVersion = 3;
-        try (StoreNode node = StoreNode.open(dataDir, OPTIONS, _ -> {})) {
+        try (StoreNode node = StoreNode.open(dataDir, OPTIONS, unused -> {})) {
             assertThatThrownBy(() -> node.join(pd, FakeClusterClient.of(node), ""))
                     .hasMessageStartingWith(
                             "the cluster version is 3, but this build supports only");
@@ -393,7 +393,7 @@ class StoreNodeTest {
 
     @Test
     void rejectsDataDirectoryInUseAndReportsItsPath() {
-        try (StoreNode _ = open()) {
+        try (StoreNode ignored = open()) {
             assertThatThrownBy(this::open)
                     .isInstanceOf(DataDirectoryInUseException.class)
                     .hasMessageContaining(dataDir.toString());

@@ -85,7 +85,7 @@ public final class JetcdProgram {
 
     private static void watch(Client client, long revision) throws InterruptedException {
         BlockingQueue<String> events = new LinkedBlockingQueue<>();
-        try (var _ =
+        try (var ignored =
                 client.getWatchClient()
                         .watch(
                                 bytes("jetcd/"),

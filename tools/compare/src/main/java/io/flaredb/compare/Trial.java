@@ -92,7 +92,8 @@ record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path direct
     /** Returns false if the client exits or the deadline passes first. */
     private static boolean awaitColdClusterRequest(Child client, long deadlineNanos)
             throws IOException, InterruptedException {
-        while (!client.process().waitFor(POLL_INTERVAL) && System.nanoTime() - deadlineNanos < 0) {
+        while (!client.process().waitFor(POLL_INTERVAL.toMillis(), TimeUnit.MILLISECONDS)
+                && System.nanoTime() - deadlineNanos < 0) {
             if (Files.readAllLines(client.output()).contains(LoadClient.COLD_CLUSTER_REQUEST)) {
                 return true;
             }

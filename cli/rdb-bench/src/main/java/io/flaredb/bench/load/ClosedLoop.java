@@ -35,7 +35,7 @@ final class ClosedLoop implements LoadLoop {
             long startNanos = System.nanoTime();
             CompletableFuture<OperationResult> operation = slot.begin();
             if (!operation.isDone()) {
-                var _ =
+                var unused =
                         operation.whenComplete((result, failure) -> {
                             measurement.record(slot, startNanos, result, failure);
                             run(slot);

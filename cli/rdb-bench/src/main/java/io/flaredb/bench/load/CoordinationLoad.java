@@ -55,9 +55,9 @@ final class CoordinationLoad implements AutoCloseable {
         Bytes key = Bytes.utf8(WATCHED_PREFIX + slot);
         CompletableFuture<OperationResult> done = new CompletableFuture<>();
         deliveries.put(key, new Delivery(new AtomicInteger(watchers.size()), done));
-        var _ =
+        var unused =
                 target.putWatched(key, value)
-                        .whenComplete((_, failure) -> {
+                        .whenComplete((unused2, failure) -> {
                             if (failure != null) {
                                 done.completeExceptionally(failure);
                             }
@@ -73,7 +73,7 @@ final class CoordinationLoad implements AutoCloseable {
     }
 
     CompletableFuture<OperationResult> lockAndUnlock(int slot) {
-        return contenders.get(slot).lockAndUnlock().thenApply(_ -> OperationResult.DONE);
+        return contenders.get(slot).lockAndUnlock().thenApply(unused -> OperationResult.DONE);
     }
 
     @Override

@@ -88,7 +88,7 @@ final class FixedRateLoop implements LoadLoop {
     }
 
     private void begin(Slot slot, long startNanos, Schedule origin) {
-        var _ =
+        var unused =
                 slot.begin()
                         .whenComplete((result, failure) -> {
                             record(slot, startNanos, origin, result, failure);

@@ -124,7 +124,7 @@ final class Preloader {
         AtomicReference<@Nullable Throwable> failed = new AtomicReference<>();
         for (int i = 0; i < steps && failed.get() == null; i++) {
             free.acquire();
-            var _ =
+            var unused =
                     step.apply(i)
                             .whenComplete((result, failure) -> {
                                 if (failure != null) {

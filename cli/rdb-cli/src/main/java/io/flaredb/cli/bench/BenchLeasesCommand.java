@@ -69,7 +69,8 @@ final class BenchLeasesCommand extends ClientCommand {
     protected ExitCode run(FlareDb db, Output output) {
         List<ProcessHandle> processes = serverPids.processes();
         List<Lease> leases = Collections.synchronizedList(new ArrayList<>());
-        BenchRequests.runAll(count, _ -> db.leases().async().grant(ttl).thenAccept(leases::add));
+        BenchRequests.runAll(
+                count, unused -> db.leases().async().grant(ttl).thenAccept(leases::add));
         BenchRequests.sleep(warmUp);
         long start = System.nanoTime();
         CpuTime before = CpuTime.read(processes);

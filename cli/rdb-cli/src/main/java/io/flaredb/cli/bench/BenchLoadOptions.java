@@ -4,7 +4,6 @@ import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CliEnvironment;
-import java.io.Console;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -122,8 +121,7 @@ public final class BenchLoadOptions {
      */
     @SuppressWarnings("SystemConsoleNull") // null for a daemon or in a pipe
     public ProgressListener progress(CliEnvironment environment, String prefix) {
-        Console console = System.console();
-        boolean interactive = console != null && console.isTerminal();
+        boolean interactive = System.console() != null;
         return progress || interactive
                 ? new BenchProgress(environment.err(), prefix)
                 : ProgressListener.NONE;

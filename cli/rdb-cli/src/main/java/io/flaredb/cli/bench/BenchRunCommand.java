@@ -206,7 +206,7 @@ final class BenchRunCommand extends ClientCommand {
         String name = targets.getFirst().name();
         Instant started = Instant.now();
         List<LoadResult> results = new ArrayList<>();
-        try (var _ = InterruptOnShutdown.ofThisThread()) {
+        try (var ignored = InterruptOnShutdown.ofThisThread()) {
             try {
                 runAll(new LoadRunner(targets, servers, set), warmUp, results);
             } finally {

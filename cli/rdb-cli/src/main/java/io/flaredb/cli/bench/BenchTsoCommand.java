@@ -93,7 +93,7 @@ final class BenchTsoCommand extends ClientCommand {
 
         private void call() {
             tso.next()
-                    .whenComplete((_, failure) -> {
+                    .whenComplete((unused, failure) -> {
                         if (failure != null) {
                             done.completeExceptionally(failure);
                             return;

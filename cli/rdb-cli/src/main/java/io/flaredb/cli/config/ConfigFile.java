@@ -84,8 +84,8 @@ final class ConfigFile {
         } catch (IOException e) {
             String reason =
                     switch (e) {
-                        case NoSuchFileException _ -> "no such file";
-                        case AccessDeniedException _ -> "permission denied";
+                        case NoSuchFileException unused -> "no such file";
+                        case AccessDeniedException unused -> "permission denied";
                         default -> e.getMessage();
                     };
             throw new CommandException(

@@ -47,7 +47,7 @@ public final class Configuration {
     private Configuration(CommandSpec command) {
         this.command = command;
         ConfigKey.of(command).forEach(key -> keys.put(key.name(), key));
-        ALIASES.forEach((alias, name) -> keys.computeIfAbsent(alias, _ -> keys.get(name)));
+        ALIASES.forEach((alias, name) -> keys.computeIfAbsent(alias, unused -> keys.get(name)));
     }
 
     /**
@@ -131,7 +131,8 @@ public final class Configuration {
         }
         ADDRESSES.forEach(name ->
                 given.computeIfPresent(
-                        name, (_, one) -> one.layer().compareTo(both.layer()) < 0 ? null : one));
+                        name,
+                        (unused, one) -> one.layer().compareTo(both.layer()) < 0 ? null : one));
         List<Setting> others = ADDRESSES.stream().map(given::get).filter(Objects::nonNull).toList();
         if (others.isEmpty() || others.stream().anyMatch(one -> one.layer() == both.layer())) {
             return;
@@ -202,7 +203,7 @@ public final class Configuration {
                         case FILE -> "file " + setting.source();
                         case DEFAULT -> "defaults";
                     };
-            bySource.computeIfAbsent(source, _ -> new StringJoiner(" ", source + ": ", ""))
+            bySource.computeIfAbsent(source, unused -> new StringJoiner(" ", source + ": ", ""))
                     .add(setting.key().name() + '=' + setting.value());
         }
         return bySource.values().stream()

@@ -26,9 +26,22 @@ public final class ParentProcessMonitor {
         Thread.ofPlatform().name("parent-monitor").daemon().start(() -> exitOnEndOfInput(in));
     }
 
-    /** Uses {@code sun.misc.Signal}, because the JDK has no supported API for ignoring a signal. */
+    /**
+     * Uses {@code sun.misc.Signal}, because the JDK has no supported API for ignoring a signal.
+     * Reflection avoids a compiler warning that cannot be suppressed.
+     */
     private static void ignore(String signal) {
-        sun.misc.Signal.handle(new sun.misc.Signal(signal), sun.misc.SignalHandler.SIG_IGN);
+        try {
+            Class<?> type = Class.forName("sun.misc.Signal");
+            Class<?> handler = Class.forName("sun.misc.SignalHandler");
+            type.getMethod("handle", type, handler)
+                    .invoke(
+                            null,
+                            type.getConstructor(String.class).newInstance(signal),
+                            handler.getField("SIG_IGN").get(null));
+        } catch (ReflectiveOperationException e) {
+            throw new LinkageError("cannot ignore SIG" + signal, e);
+        }
     }
 
     private static void exitOnEndOfInput(InputStream in) {

@@ -97,8 +97,8 @@ final class DevCluster implements AutoCloseable {
         nodes.forEach(node -> steps.add(node.ready()));
         steps.add(CompletableFuture.runAsync(init, initThread));
         for (CompletableFuture<?> step : steps) {
-            var _ =
-                    step.whenComplete((_, failure) -> {
+            var unused =
+                    step.whenComplete((unused2, failure) -> {
                         if (failure != null) {
                             all.completeExceptionally(failure);
                         }

@@ -209,7 +209,7 @@ public final class DevCommand extends DaemonCommand {
                         addresses.stream().map(ServerAddress::local).toList(),
                         connectionOfInit(),
                         INIT_TIMEOUT,
-                        _ -> {});
+                        unused -> {});
         DevCluster cluster = new DevCluster(environment);
         try {
             for (int i = 0; i < nodes; i++) {

@@ -80,8 +80,8 @@ final class PutArguments {
     /** Returns the reason without the file name, which the JDK's messages include. */
     private static @Nullable String reason(IOException e) {
         return switch (e) {
-            case NoSuchFileException _ -> "no such file";
-            case AccessDeniedException _ -> "permission denied";
+            case NoSuchFileException unused -> "no such file";
+            case AccessDeniedException unused -> "permission denied";
             case FileSystemException failed when failed.getReason() != null -> failed.getReason();
             default -> e.getMessage();
         };

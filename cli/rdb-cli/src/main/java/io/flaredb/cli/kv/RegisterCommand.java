@@ -43,8 +43,8 @@ public final class RegisterCommand extends ClientCommand {
     protected ExitCode run(FlareDb db, Output output) {
         Bytes decodedKey = options.decode("KEY", key);
         Bytes decodedValue = options.decode("VALUE", value);
-        try (InterruptOnShutdown _ = InterruptOnShutdown.ofThisThread();
-                Registration _ = db.recipes().register(decodedKey, decodedValue, ttl)) {
+        try (InterruptOnShutdown ignored = InterruptOnShutdown.ofThisThread();
+                Registration ignored2 = db.recipes().register(decodedKey, decodedValue, ttl)) {
             output.acknowledge("registered");
             output.finish();
             new CountDownLatch(1).await(); // until a signal interrupts this thread

@@ -82,7 +82,7 @@ public final class WatchCommand extends ClientCommand {
     @Override
     protected ExitCode run(FlareDb db, Output output) {
         Printer printer = new Printer(output);
-        try (Watch _ = start(db, printer)) {
+        try (Watch ignored = start(db, printer)) {
             printer.announce();
             printer.finished.get();
             return ExitCode.OK;
@@ -146,7 +146,7 @@ public final class WatchCommand extends ClientCommand {
                 case WatchEvent.Delete delete -> print("delete", delete);
                 case WatchEvent.Expire expire -> print("expire", expire);
                 case WatchEvent.Resync resync -> print(resync);
-                case WatchEvent.Synced _ -> {
+                case WatchEvent.Synced unused -> {
                     output.diagnostic("the current state is complete");
                     return;
                 }

@@ -32,18 +32,13 @@ public final class WriteOutcomeResolver {
             write.run();
         } catch (OutcomeUnknownException unknown) {
             switch (unknown.resolve()) {
-                case WriteOutcome.Written _ -> {}
-                case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
+                case WriteOutcome.Written unused -> {}
+                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
                 case WriteOutcome.PartiallyWritten partial ->
                         throw partiallyWritten(partial, unknown);
                 case WriteOutcome.PartiallyDeleted partial ->
                         throw partiallyDeleted(partial, unknown);
-                case WriteOutcome.Swap _,
-                        WriteOutcome.Batch _,
-                        WriteOutcome.LeaseGranted _,
-                        WriteOutcome.Commit _,
-                        WriteOutcome.Increment _ ->
-                        throw unknown;
+                default -> throw unknown;
             }
         }
     }
@@ -58,15 +53,8 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Swap(CasResult result) -> result;
-                case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
-                case WriteOutcome.Written _,
-                        WriteOutcome.PartiallyWritten _,
-                        WriteOutcome.PartiallyDeleted _,
-                        WriteOutcome.Commit _,
-                        WriteOutcome.LeaseGranted _,
-                        WriteOutcome.Batch _,
-                        WriteOutcome.Increment _ ->
-                        throw unknown;
+                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                default -> throw unknown;
             };
         }
     }
@@ -77,15 +65,8 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Batch(CasBatchResult result) -> result;
-                case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
-                case WriteOutcome.Written _,
-                        WriteOutcome.PartiallyWritten _,
-                        WriteOutcome.PartiallyDeleted _,
-                        WriteOutcome.Commit _,
-                        WriteOutcome.LeaseGranted _,
-                        WriteOutcome.Swap _,
-                        WriteOutcome.Increment _ ->
-                        throw unknown;
+                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                default -> throw unknown;
             };
         }
     }
@@ -96,15 +77,8 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Increment(IncrementResult result) -> result;
-                case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
-                case WriteOutcome.Written _,
-                        WriteOutcome.PartiallyWritten _,
-                        WriteOutcome.PartiallyDeleted _,
-                        WriteOutcome.Commit _,
-                        WriteOutcome.LeaseGranted _,
-                        WriteOutcome.Swap _,
-                        WriteOutcome.Batch _ ->
-                        throw unknown;
+                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                default -> throw unknown;
             };
         }
     }
@@ -115,15 +89,8 @@ public final class WriteOutcomeResolver {
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
                 case WriteOutcome.LeaseGranted(LeaseId id) -> id;
-                case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
-                case WriteOutcome.Written _,
-                        WriteOutcome.PartiallyWritten _,
-                        WriteOutcome.PartiallyDeleted _,
-                        WriteOutcome.Commit _,
-                        WriteOutcome.Swap _,
-                        WriteOutcome.Batch _,
-                        WriteOutcome.Increment _ ->
-                        throw unknown;
+                case WriteOutcome.NotApplied unused -> throw notApplied(unknown);
+                default -> throw unknown;
             };
         }
     }

@@ -108,7 +108,7 @@ public final class ElectCommand extends ContenderCommand {
                         finished.completeExceptionally(error);
                     }
                 };
-        try (Watch _ = election.observe(printer)) {
+        try (Watch ignored = election.observe(printer)) {
             await(finished, ChronoUnit.FOREVER.getDuration());
         }
         return ExitCode.OK;

@@ -127,7 +127,8 @@ public final class LockCommand extends ContenderCommand {
         variables.put("FLAREDB_FENCING_TOKEN", Long.toUnsignedString(held.token()));
         String callerLocale = variables.remove("FLAREDB_CALLER_LC_ALL"); // set by bin/flaredb
         if (callerLocale != null) {
-            variables.compute("LC_ALL", (_, _) -> callerLocale.isEmpty() ? null : callerLocale);
+            variables.compute(
+                    "LC_ALL", (unused, unused2) -> callerLocale.isEmpty() ? null : callerLocale);
         }
         return builder;
     }
@@ -182,9 +183,9 @@ public final class LockCommand extends ContenderCommand {
             process.onExit()
                     .copy()
                     .orTimeout(KILL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
-                    .exceptionally(_ -> null)
+                    .exceptionally(unused -> null)
                     .join();
-            boolean _ = Thread.interrupted();
+            boolean unused = Thread.interrupted();
         }
     }
 }

@@ -1,13 +1,9 @@
 package io.flaredb.cli.lock;
 
-import static java.lang.foreign.ValueLayout.ADDRESS;
-import static java.lang.foreign.ValueLayout.JAVA_INT;
-import static java.lang.foreign.ValueLayout.JAVA_LONG;
-
-import java.lang.foreign.FunctionDescriptor;
-import java.lang.foreign.Linker;
-import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
+import java.lang.reflect.Array;
+import java.util.Arrays;
+import java.util.Optional;
 
 /**
  * Makes this process the parent of its orphaned descendants, so that it can still find them. See
@@ -21,36 +17,56 @@ final class Subreaper {
 
     /** Starts adopting orphans. Returns false if the operating system does not support that. */
     static boolean enable() {
-        if (!"Linux".equals(System.getProperty("os.name"))) {
-            return false;
-        }
-        MethodHandle prctl =
-                link(
-                        "prctl",
-                        FunctionDescriptor.of(JAVA_INT, JAVA_INT, JAVA_LONG),
-                        Linker.Option.firstVariadicArg(1));
-        return call(prctl, PR_SET_CHILD_SUBREAPER, 1L) == 0;
+        return "Linux".equals(System.getProperty("os.name"))
+                && call("prctl", PR_SET_CHILD_SUBREAPER, 1, 0) == 0;
     }
 
     /** Removes a process from the process table if it is an adopted child that has exited. */
     static void reap(ProcessHandle process) {
-        MethodHandle waitpid =
-                link("waitpid", FunctionDescriptor.of(JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT));
-        int _ = call(waitpid, (int) process.pid(), MemorySegment.NULL, WNOHANG);
+        call("waitpid", process.pid(), 0, WNOHANG);
     }
 
-    @SuppressWarnings("restricted")
-    private static MethodHandle link(
-            String name, FunctionDescriptor type, Linker.Option... options) {
-        Linker linker = Linker.nativeLinker();
-        return linker.downcallHandle(linker.defaultLookup().findOrThrow(name), type, options);
-    }
-
-    private static int call(MethodHandle function, Object... arguments) {
+    /**
+     * Calls a function of the C library. On 64-bit Linux, integer, pointer and variadic arguments
+     * are all passed in the same registers.
+     */
+    private static int call(String name, long first, long second, long third) {
         try {
-            return (int) function.invokeWithArguments(arguments);
+            return (int) link(name).invokeExact(first, second, third);
         } catch (Throwable e) {
-            throw new IllegalStateException("a system call failed", e);
+            throw new IllegalStateException("the system call " + name + " failed", e);
         }
+    }
+
+    /** Uses reflection because {@code java.lang.foreign} is a preview API in Java 21. */
+    private static MethodHandle link(String name) throws ReflectiveOperationException {
+        Class<?> layoutType = foreign("MemoryLayout");
+        Class<?> descriptorType = foreign("FunctionDescriptor");
+        Object result = foreign("ValueLayout").getField("JAVA_INT").get(null);
+        Object[] parameters = (Object[]) Array.newInstance(layoutType, 3);
+        Arrays.fill(parameters, foreign("ValueLayout").getField("JAVA_LONG").get(null));
+        Object descriptor =
+                descriptorType
+                        .getMethod("of", layoutType, parameters.getClass())
+                        .invoke(null, result, parameters);
+
+        Class<?> linkerType = foreign("Linker");
+        Object linker = linkerType.getMethod("nativeLinker").invoke(null);
+        Object library = linkerType.getMethod("defaultLookup").invoke(linker);
+        Object address =
+                foreign("SymbolLookup").getMethod("find", String.class).invoke(library, name);
+        Object options = Array.newInstance(foreign("Linker$Option"), 0);
+        return (MethodHandle)
+                linkerType
+                        .getMethod(
+                                "downcallHandle",
+                                foreign("MemorySegment"),
+                                descriptorType,
+                                options.getClass())
+                        .invoke(linker, ((Optional<?>) address).orElseThrow(), descriptor, options);
+    }
+
+    private static Class<?> foreign(String simpleName) throws ClassNotFoundException {
+        return Class.forName("java.lang.foreign." + simpleName);
     }
 }

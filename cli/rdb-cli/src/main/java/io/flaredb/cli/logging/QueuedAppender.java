@@ -82,7 +82,7 @@ final class QueuedAppender extends UnsynchronizedAppenderBase<ILoggingEvent> {
     void flush() {
         CountDownLatch written = new CountDownLatch(1);
         if (!thread.isShutdown() && queue.offer(written::countDown)) {
-            var _ = Uninterruptibles.awaitUninterruptibly(written, FLUSH_TIMEOUT);
+            var unused = Uninterruptibles.awaitUninterruptibly(written, FLUSH_TIMEOUT);
         }
     }
 

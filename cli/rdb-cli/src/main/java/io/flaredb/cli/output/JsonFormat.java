@@ -18,10 +18,12 @@ public final class JsonFormat {
 
     /** Creates a format that writes keys and values in the given encoding. */
     public JsonFormat(Encoding encoding) {
-        JsonSerializer<Bytes> bytes = (value, _, _) -> new JsonPrimitive(encoding.encode(value));
+        JsonSerializer<Bytes> bytes =
+                (value, unused, unused2) -> new JsonPrimitive(encoding.encode(value));
         JsonSerializer<RegionBoundary> boundary =
-                (value, _, _) -> new JsonPrimitive(value.encode(encoding));
-        JsonSerializer<Uint64> uint64 = (value, _, _) -> new JsonPrimitive(value.toString());
+                (value, unused, unused2) -> new JsonPrimitive(value.encode(encoding));
+        JsonSerializer<Uint64> uint64 =
+                (value, unused, unused2) -> new JsonPrimitive(value.toString());
         gson =
                 new GsonBuilder()
                         .setFieldNamingPolicy(FieldNamingPolicy.LOWER_CASE_WITH_UNDERSCORES)

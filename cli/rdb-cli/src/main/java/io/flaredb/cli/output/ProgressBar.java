@@ -1,6 +1,5 @@
 package io.flaredb.cli.output;
 
-import java.io.Console;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -205,8 +204,7 @@ public final class ProgressBar implements AutoCloseable {
                     .toString()
                     .matches("/dev/(pts/|tty).*");
         } catch (IOException notLinux) {
-            Console console = System.console();
-            return console != null && console.isTerminal();
+            return System.console() != null;
         }
     }
 }

@@ -119,8 +119,8 @@ public final class CertCommand extends CommandGroup {
 
         private static String reason(IOException failure) {
             return switch (failure) {
-                case AccessDeniedException _ -> "permission denied";
-                case FileAlreadyExistsException _ -> "it is not a directory";
+                case AccessDeniedException unused -> "permission denied";
+                case FileAlreadyExistsException unused -> "it is not a directory";
                 default -> String.valueOf(failure.getMessage());
             };
         }

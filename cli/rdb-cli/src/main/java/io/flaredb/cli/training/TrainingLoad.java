@@ -71,7 +71,7 @@ public final class TrainingLoad implements AutoCloseable {
                 var load = new TrainingLoad(server.pdAddress(), List.of(etcd.address()))) {
             load.send(1);
             try (var snapshot = load.db.snapshot()) {
-                var _ = snapshot.get(COPIES);
+                var unused = snapshot.get(COPIES);
             }
         }
     }
@@ -110,7 +110,7 @@ public final class TrainingLoad implements AutoCloseable {
 
     private Future<?> copy(Bytes key) {
         return db.transactionAsync(
-                tx -> tx.get(key).thenAccept(_ -> tx.put(COPIES.concat(key), VALUE)));
+                tx -> tx.get(key).thenAccept(unused -> tx.put(COPIES.concat(key), VALUE)));
     }
 
     private KVGrpc.KVFutureStub etcd() {

@@ -72,7 +72,7 @@ class LockCommandsTest {
 
     @Test
     void doesNotRunTheCommandIfTheLockIsTaken() throws Exception {
-        try (HeldLock _ = db.recipes().lock(utf8("taken")).acquire()) {
+        try (HeldLock ignored = db.recipes().lock(utf8("taken")).acquire()) {
             assertThat(run("lock", "taken", "--wait", "0", "--", "true"))
                     .isEqualTo(
                             new CliRun(

@@ -82,7 +82,7 @@ class ServerLogTest {
                         Uninterruptibles.awaitUninterruptibly(resumed);
                     }
                 };
-        try (ServerLog _ = new ServerLog(LogLevel.INFO, LogFormat.TEXT, stalled, audit)) {
+        try (ServerLog ignored = new ServerLog(LogLevel.INFO, LogFormat.TEXT, stalled, audit)) {
             log.info("first");
             Uninterruptibles.awaitUninterruptibly(writing);
             for (int i = 0; i < QueuedAppender.CAPACITY + 7; i++) {
@@ -100,7 +100,8 @@ class ServerLogTest {
     @Test
     void writesAuditEntriesOnlyToAPrivateFileAtAnyLogLevel() throws IOException {
         for (LogLevel level : List.of(LogLevel.OFF, LogLevel.DEBUG)) {
-            try (ServerLog _ = new ServerLog(level, LogFormat.TEXT, new PrintStream(err), audit)) {
+            try (ServerLog ignored =
+                    new ServerLog(level, LogFormat.TEXT, new PrintStream(err), audit)) {
                 LoggerFactory.getLogger(AuditLog.LOGGER)
                         .atInfo()
                         .addKeyValue("user", "app")

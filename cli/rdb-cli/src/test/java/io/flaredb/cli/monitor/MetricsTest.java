@@ -91,7 +91,7 @@ class MetricsTest {
         try {
             RawGetRequest request =
                     RawGetRequest.newBuilder().setKey(ByteString.copyFromUtf8("key")).build();
-            var _ = FlareKvGrpc.newBlockingStub(channel).rawGet(request);
+            var unused = FlareKvGrpc.newBlockingStub(channel).rawGet(request);
             var invented =
                     FlareKvGrpc.getRawGetMethod().toBuilder()
                             .setFullMethodName(FlareKvGrpc.SERVICE_NAME + "/Invented")

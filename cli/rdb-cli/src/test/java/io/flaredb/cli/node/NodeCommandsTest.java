@@ -108,7 +108,7 @@ class NodeCommandsTest {
     @Test
     void healthAndStoresNameTheRecoveryAfterASeparatePdIsWiped() throws Exception {
         String data = "--data-dir=" + directory.resolve("store");
-        try (InProcessDaemon _ = pd("lost");
+        try (InProcessDaemon ignored = pd("lost");
                 InProcessDaemon store =
                         InProcessDaemon.start(
                                 "server",
@@ -120,7 +120,7 @@ class NodeCommandsTest {
         }
 
         for (String[] flags : new String[][] {{}, {"--join=" + a}}) {
-            try (InProcessDaemon _ = pd("empty" + flags.length, flags)) {
+            try (InProcessDaemon ignored = pd("empty" + flags.length, flags)) {
                 await().atMost(InProcessDaemon.DEADLINE)
                         .untilAsserted(() -> {
                             CliRun health = CliRun.words("health --timeout=1s --endpoints", a);
@@ -167,7 +167,7 @@ class NodeCommandsTest {
             "--advertise-addr",
             c
         };
-        try (InProcessDaemon _ = InProcessDaemon.launch(misconfigured)) {
+        try (InProcessDaemon ignored = InProcessDaemon.launch(misconfigured)) {
             assertThat(init(a, "--replicas=2").err())
                     .contains(
                             "the node at "

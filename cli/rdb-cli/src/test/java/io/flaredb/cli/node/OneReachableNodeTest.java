@@ -104,7 +104,7 @@ class OneReachableNodeTest {
                                             addresses,
                                             StoreOptions.defaults().withEnvironment(environment),
                                             PdOptions.defaults().withEnvironment(environment),
-                                            _ -> {}),
+                                            unused -> {}),
                             Thread.ofPlatform().daemon()::start));
         }
         ChannelCredentials root = ca.client("root").channelCredentials();
@@ -180,7 +180,8 @@ class OneReachableNodeTest {
 
     @Test
     void worksWhenTheAdvertisedAddressesLeadToAnotherCluster(@TempDir Path data) throws Exception {
-        try (var other = PlacementDriverServer.start(ANY_PORT, data, nodeEnvironment(), _ -> {})) {
+        try (var other =
+                PlacementDriverServer.start(ANY_PORT, data, nodeEnvironment(), unused -> {})) {
             forwardOnePort(other.address().port());
             useEverything(FORWARDED, asRoot());
         }
@@ -228,7 +229,7 @@ class OneReachableNodeTest {
 
             assertThatThrownBy(() -> db.raw().get(key)).hasMessageContaining("revoked");
             // The watch needs a new tunnel, which the relay denies.
-            assertThatThrownBy(() -> db.watches().watch(key, _ -> {}).close())
+            assertThatThrownBy(() -> db.watches().watch(key, unused -> {}).close())
                     .isInstanceOf(AccessDeniedException.class);
         }
     }
@@ -249,7 +250,7 @@ class OneReachableNodeTest {
         List<Long> seen = new CopyOnWriteArrayList<>();
         try (FlareDb db = FlareDb.connect(allEndpoints(), asRoot());
                 HeldLock lock = db.recipes().lock(utf8("cut"), lockTtl).acquire();
-                Watch _ =
+                Watch ignored =
                         db.watches()
                                 .watch(
                                         key,
@@ -305,8 +306,8 @@ class OneReachableNodeTest {
             long version = db.cas().put(key, Bytes.of(large));
             assertThat(db.cas().stale().get(key).orElseThrow().value()).isEqualTo(Bytes.of(large));
             assertThat(db.tso().next()).isLessThan(direct.tso().next());
-            try (HeldLock _ = db.recipes().lock(utf8("lock")).acquire();
-                    Watch _ =
+            try (HeldLock ignored = db.recipes().lock(utf8("lock")).acquire();
+                    Watch ignored2 =
                             db.watches()
                                     .watch(
                                             key,
@@ -316,7 +317,7 @@ class OneReachableNodeTest {
                                                     seen.complete(put.version());
                                                 }
                                             })) {
-                assertThat(db.cas().update(key, _ -> key).version()).isEqualTo(seen.get());
+                assertThat(db.cas().update(key, unused -> key).version()).isEqualTo(seen.get());
             }
             await().atMost(TIMEOUT)
                     .untilAsserted(() -> {

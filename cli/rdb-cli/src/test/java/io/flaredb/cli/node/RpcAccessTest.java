@@ -546,7 +546,7 @@ class RpcAccessTest {
 
             revoke(token);
 
-            assertThatThrownBy(() -> responses.forEachRemaining(_ -> {}))
+            assertThatThrownBy(() -> responses.forEachRemaining(unused -> {}))
                     .hasMessageContaining("revoked");
         }
     }
@@ -859,7 +859,7 @@ class RpcAccessTest {
                                         addresses,
                                         StoreOptions.defaults().withEnvironment(environment),
                                         PdOptions.defaults().withEnvironment(environment),
-                                        _ -> {}),
+                                        unused -> {}),
                         task -> Thread.ofPlatform().daemon().start(task)));
     }
 

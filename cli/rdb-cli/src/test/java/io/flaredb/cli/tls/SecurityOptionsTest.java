@@ -208,9 +208,12 @@ class SecurityOptionsTest {
                         node.key(),
                         InstantSource.system(),
                         new NodeCertificateCheck(
-                                node.ca(), node.cert(), List.of("DB1.example.com"), _ -> true));
+                                node.ca(),
+                                node.cert(),
+                                List.of("DB1.example.com"),
+                                unused -> true));
         SimpleMeterRegistry registry = new SimpleMeterRegistry();
-        try (CertificateMonitor _ = new CertificateMonitor(Map.of("", files), registry)) {
+        try (CertificateMonitor ignored = new CertificateMonitor(Map.of("", files), registry)) {
             Identity wrong = certificates.node(List.of("db2.example.com"));
             Files.write(node.cert(), Files.readAllBytes(wrong.cert()));
             Files.write(node.key(), Files.readAllBytes(wrong.key()));

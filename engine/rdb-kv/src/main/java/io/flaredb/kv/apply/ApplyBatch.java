@@ -214,7 +214,12 @@ public final class ApplyBatch implements AutoCloseable {
     void prefetch(List<RaftCommand.ClientCommand> parts) {
         List<Bytes> keys = new ArrayList<>(parts.size());
         for (RaftCommand.ClientCommand part : parts) {
-            if (part instanceof RaftCommand.IdempotentWrite(_, _, Command.CompareAndSwap swap)) {
+            if (part
+                    instanceof
+                    RaftCommand.IdempotentWrite(
+                            var unused,
+                            var unused2,
+                            Command.CompareAndSwap swap)) {
                 keys.add(swap.key());
             }
         }

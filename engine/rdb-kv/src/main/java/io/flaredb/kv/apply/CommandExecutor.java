@@ -212,7 +212,7 @@ final class CommandExecutor {
         }
         for (ExpiryEntry deferred : transactions.remove(part)) {
             switch (deferred.expiry()) {
-                case KeyExpiry.Deadline _ -> expireIfDue(index, deferred.key());
+                case KeyExpiry.Deadline unused -> expireIfDue(index, deferred.key());
                 case KeyExpiry.Attached(Bytes leaseId) ->
                         expireIfAttached(index, deferred.key(), leaseId);
             }
@@ -307,14 +307,21 @@ final class CommandExecutor {
                                 step.key(),
                                 batch.putEvaluated(write, versions.get(i)),
                                 write.value());
-                case CasStep.Delete _, CasStep.Remove _ -> {
+                case CasStep.Delete unused -> {
                     long version = batch.getHeader(step.key()).version();
                     if (version != 0) {
                         batch.compareAndDelete(step.key(), version);
                         emitDelete(index, step.key(), version);
                     }
                 }
-                case CasStep.Check _ -> {}
+                case CasStep.Remove unused -> {
+                    long version = batch.getHeader(step.key()).version();
+                    if (version != 0) {
+                        batch.compareAndDelete(step.key(), version);
+                        emitDelete(index, step.key(), version);
+                    }
+                }
+                case CasStep.Check unused -> {}
             }
         }
     }

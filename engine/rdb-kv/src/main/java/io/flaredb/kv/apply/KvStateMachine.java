@@ -219,7 +219,7 @@ public final class KvStateMachine {
         return entry.command()
                                 instanceof
                                 RaftCommand.Stamped(
-                                        _,
+                                        var unused,
                                         RaftCommand.InEpoch(long version, RaftCommand.Merge merge))
                         && merge.step() == RaftCommand.Merge.Step.RELEASE
                         && version == bounds().version()
@@ -252,7 +252,7 @@ public final class KvStateMachine {
                     batch.commit();
                     sessions.invalidate();
                 }
-                case RaftCommand.Merge _ -> batch.commit();
+                case RaftCommand.Merge unused -> batch.commit();
             }
         }
         admin.onRangeChanged();
@@ -282,10 +282,12 @@ public final class KvStateMachine {
                     results.add(new ApplyResult.WrongRange());
                     continue;
                 }
-                switch (unstamped instanceof RaftCommand.InEpoch(_, var inner)
+                switch (unstamped instanceof RaftCommand.InEpoch(var unused, var inner)
                         ? inner
                         : unstamped) {
-                    case RaftCommand.Stamped _, RaftCommand.InEpoch _ ->
+                    case RaftCommand.Stamped unused2 ->
+                            throw new IllegalArgumentException("an entry is wrapped twice");
+                    case RaftCommand.InEpoch unused2 ->
                             throw new IllegalArgumentException("an entry is wrapped twice");
                     case RaftCommand.ClientCommand command ->
                             results.add(
@@ -310,7 +312,7 @@ public final class KvStateMachine {
                         batch.beginEntry(entry.index()).raiseVersionBase(base);
                         results.add(DONE);
                     }
-                    case RaftCommand.Tick _ -> {
+                    case RaftCommand.Tick unused2 -> {
                         batch.beginEntry(entry.index());
                         results.add(DONE);
                     }
@@ -332,7 +334,7 @@ public final class KvStateMachine {
                         results.add(DONE);
                         return;
                     }
-                    case RaftCommand.MarkWatched _ -> {
+                    case RaftCommand.MarkWatched unused2 -> {
                         batch.beginEntry(entry.index()).markWatched();
                         results.add(DONE);
                         // Every replica must report the changes from the next entry on.
@@ -403,7 +405,7 @@ public final class KvStateMachine {
                                 batch.resolve(id, nowMillis);
                     };
             return new ApplyResult.Completed(budget.limit(outcome));
-        } catch (BlockedException _) {
+        } catch (BlockedException ignored) {
             return new ApplyResult.Blocked();
         } catch (IllegalArgumentException e) {
             return new ApplyResult.Rejected(String.valueOf(e.getMessage()));

@@ -28,7 +28,11 @@ public sealed interface Command {
     /** Returns false if this command only deletes or checks keys, which a full disk permits. */
     default boolean addsData() {
         return switch (this) {
-            case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
+            case RawPut unused -> true;
+            case RawPutAll unused -> true;
+            case CasPut unused -> true;
+            case CasIncrement unused -> true;
+            case CompareAndSwap unused -> true;
             case Restore restore ->
                     restore.step() instanceof RestoreStep.Load
                             || restore.step() instanceof RestoreStep.LoadExtensions;
@@ -36,12 +40,11 @@ public sealed interface Command {
             case LeaseCommand lease -> lease instanceof GrantLease;
             case TransactionCommand command ->
                     command instanceof Prepare prepare && prepare.batch().addsData();
-            case RejectEndedLease _,
-                    RawDelete _,
-                    RawDeleteRange _,
-                    CompareAndDelete _,
-                    CasDeleteRange _ ->
-                    false;
+            case RejectEndedLease unused -> false;
+            case RawDelete unused -> false;
+            case RawDeleteRange unused -> false;
+            case CompareAndDelete unused -> false;
+            case CasDeleteRange unused -> false;
             case CasBatch(List<CasStep> steps) ->
                     steps.stream().anyMatch(CasStep.Write.class::isInstance);
         };
@@ -54,7 +57,7 @@ public sealed interface Command {
     default List<Bytes> keys() {
         return switch (this) {
             case SingleKey single -> List.of(single.key());
-            case Restore(_, RestoreStep.LoadExtensions load) ->
+            case Restore(var unused, RestoreStep.LoadExtensions load) ->
                     load.namespaces().stream().map(Namespace::prefix).toList();
             case Restore restore -> restore.entries().stream().map(RestoreStep.Entry::key).toList();
             case RawPutAll(var entries) -> entries.stream().map(RawEntry::key).toList();
@@ -70,8 +73,11 @@ public sealed interface Command {
             case ExpireLeases expire -> expire.leaseIds();
             case Prepare prepare -> prepare.batch().keys();
             case Extension extension -> List.of(extension.namespace().prefix());
-            case RangeCommand _, RejectEndedLease _, Decide _, Finish _, DeleteCommitRecords _ ->
-                    List.of();
+            case RangeCommand unused -> List.of();
+            case RejectEndedLease unused -> List.of();
+            case Decide unused -> List.of();
+            case Finish unused -> List.of();
+            case DeleteCommitRecords unused -> List.of();
         };
     }
 

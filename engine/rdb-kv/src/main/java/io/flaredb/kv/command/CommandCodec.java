@@ -74,7 +74,7 @@ final class CommandCodec {
                 + (command instanceof Command.CasWrite write ? expirySize(write.expiry()) : 0)
                 + switch (command) {
                     case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
-                    case Command.Extension(var namespace, _, _, Bytes payload) ->
+                    case Command.Extension(var namespace, var unused, var unused2, Bytes payload) ->
                             2 + keySize(namespace.prefix()) + payload.size();
                     case Command.LeaseCommand lease -> LeaseCommandCodec.sizeOf(lease);
                     case Command.TransactionCommand step -> TransactionCommandCodec.sizeOf(step);
@@ -89,11 +89,14 @@ final class CommandCodec {
                         yield size;
                     }
                     case Command.RawDeleteRange(KeyRange range) -> rangeSize(range);
-                    case Command.CasPut(Bytes key, Bytes value, _) -> keySize(key) + value.size();
-                    case Command.CasIncrement(Bytes key, _, _) -> Long.BYTES + key.size();
-                    case Command.CompareAndSwap(Bytes key, _, Bytes value, _) ->
+                    case Command.CasPut(Bytes key, Bytes value, var unused) ->
+                            keySize(key) + value.size();
+                    case Command.CasIncrement(Bytes key, var unused, var unused2) ->
+                            Long.BYTES + key.size();
+                    case Command.CompareAndSwap(Bytes key, var unused, Bytes value, var unused2) ->
                             Long.BYTES + keySize(key) + value.size();
-                    case Command.CompareAndDelete(Bytes key, long _) -> Long.BYTES + key.size();
+                    case Command.CompareAndDelete(Bytes key, long unused) ->
+                            Long.BYTES + key.size();
                     case Command.CasBatch(var steps) -> stepsSize(steps);
                     case Command.CasDeleteRange(KeyRange range) -> rangeSize(range);
                 };
@@ -192,16 +195,17 @@ final class CommandCodec {
 
     private static int expirySize(ExpiryChange expiry) {
         return switch (expiry) {
-            case ExpiryChange.Keep _, ExpiryChange.Clear _ -> 1;
-            case ExpiryChange.After _ -> 1 + Long.BYTES;
+            case ExpiryChange.Keep unused -> 1;
+            case ExpiryChange.Clear unused -> 1;
+            case ExpiryChange.After unused -> 1 + Long.BYTES;
             case ExpiryChange.Attach(Bytes leaseId) -> 1 + leaseId.size();
         };
     }
 
     private static ByteBuffer putExpiry(ByteBuffer out, ExpiryChange expiry) {
         return switch (expiry) {
-            case ExpiryChange.Keep _ -> out.put(EXPIRY_KEEP);
-            case ExpiryChange.Clear _ -> out.put(EXPIRY_CLEAR);
+            case ExpiryChange.Keep unused -> out.put(EXPIRY_KEEP);
+            case ExpiryChange.Clear unused -> out.put(EXPIRY_CLEAR);
             case ExpiryChange.After(long ttlMillis) -> out.put(EXPIRY_AFTER).putLong(ttlMillis);
             case ExpiryChange.Attach(Bytes leaseId) ->
                     out.put(EXPIRY_ATTACH).put(leaseId.unsafeArray());
@@ -250,11 +254,11 @@ final class CommandCodec {
 
     private static byte stepTag(CasStep step) {
         return switch (step) {
-            case CasStep.Swap _ -> STEP_SWAP;
-            case CasStep.Put _ -> STEP_PUT;
-            case CasStep.Remove _ -> STEP_REMOVE;
-            case CasStep.Delete _ -> STEP_DELETE;
-            case CasStep.Check _ -> STEP_CHECK;
+            case CasStep.Swap unused -> STEP_SWAP;
+            case CasStep.Put unused -> STEP_PUT;
+            case CasStep.Remove unused -> STEP_REMOVE;
+            case CasStep.Delete unused -> STEP_DELETE;
+            case CasStep.Check unused -> STEP_CHECK;
         };
     }
 

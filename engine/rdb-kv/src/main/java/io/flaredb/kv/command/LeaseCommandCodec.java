@@ -39,7 +39,8 @@ final class LeaseCommandCodec {
                     idsSize(leaseIds) + encode(requester).length;
             case Command.RevokeLease(var leaseId, var requester) ->
                     leaseId.size() + encode(requester).length;
-            case Command.ExpireLeases(var leaseIds, _) -> idsSize(leaseIds) + 2 * Long.BYTES;
+            case Command.ExpireLeases(var leaseIds, var unused) ->
+                    idsSize(leaseIds) + 2 * Long.BYTES;
         };
     }
 

@@ -22,24 +22,23 @@ public sealed interface RaftCommand {
             case Write(Command command) -> command.addsData();
             case IdempotentWrite write -> write.command().addsData();
             case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
-            case InEpoch(_, RaftCommand command) -> command.addsData();
-            case Stamped(_, RaftCommand command) -> command.addsData();
-            case Tick _,
-                    RangeChange _,
-                    PinCommand _,
-                    Expire _,
-                    ExpireAttached _,
-                    ResolveWrite _,
-                    ExpireSessions _,
-                    UpdateRegion _,
-                    ChangeRange _,
-                    InheritDeadlineOffsets _,
-                    ComputeHash _,
-                    MarkWatched _,
-                    RaiseVersionBase _,
-                    RenewVersions _,
-                    ExpireAllSessions _ ->
-                    false;
+            case InEpoch(var unused, RaftCommand command) -> command.addsData();
+            case Stamped(var unused, RaftCommand command) -> command.addsData();
+            case Tick unused -> false;
+            case RangeChange unused -> false;
+            case PinCommand unused -> false;
+            case Expire unused -> false;
+            case ExpireAttached unused -> false;
+            case ResolveWrite unused -> false;
+            case ExpireSessions unused -> false;
+            case UpdateRegion unused -> false;
+            case ChangeRange unused -> false;
+            case InheritDeadlineOffsets unused -> false;
+            case ComputeHash unused -> false;
+            case MarkWatched unused -> false;
+            case RaiseVersionBase unused -> false;
+            case RenewVersions unused -> false;
+            case ExpireAllSessions unused -> false;
         };
     }
 
@@ -59,21 +58,23 @@ public sealed interface RaftCommand {
                 }
                 yield false;
             }
-            case InEpoch(_, RaftCommand command) -> command.needsStamp();
-            case Tick _, Expire _, PinCommand _, RangeChange _ -> true;
-            case Stamped _,
-                    ExpireAttached _,
-                    ResolveWrite _,
-                    ExpireSessions _,
-                    UpdateRegion _,
-                    ChangeRange _,
-                    InheritDeadlineOffsets _,
-                    ComputeHash _,
-                    MarkWatched _,
-                    RaiseVersionBase _,
-                    RenewVersions _,
-                    ExpireAllSessions _ ->
-                    false;
+            case InEpoch(var unused, RaftCommand command) -> command.needsStamp();
+            case Tick unused -> true;
+            case Expire unused -> true;
+            case PinCommand unused -> true;
+            case RangeChange unused -> true;
+            case Stamped unused -> false;
+            case ExpireAttached unused -> false;
+            case ResolveWrite unused -> false;
+            case ExpireSessions unused -> false;
+            case UpdateRegion unused -> false;
+            case ChangeRange unused -> false;
+            case InheritDeadlineOffsets unused -> false;
+            case ComputeHash unused -> false;
+            case MarkWatched unused -> false;
+            case RaiseVersionBase unused -> false;
+            case RenewVersions unused -> false;
+            case ExpireAllSessions unused -> false;
         };
     }
 
@@ -87,7 +88,7 @@ public sealed interface RaftCommand {
             case Write(Command command) -> command.isWithin(bounds.range());
             case InEpoch(long version, RaftCommand command) ->
                     version == bounds.version() && command.isValidIn(bounds);
-            case Stamped(_, RaftCommand command) -> command.isValidIn(bounds);
+            case Stamped(var unused, RaftCommand command) -> command.isValidIn(bounds);
             case Batch(List<ClientCommand> parts) -> {
                 for (int i = 0; i < parts.size(); i++) {
                     if (!parts.get(i).isValidIn(bounds)) {
@@ -99,20 +100,19 @@ public sealed interface RaftCommand {
             case Expire(var keys) -> keys.stream().allMatch(bounds.range()::contains);
             case ExpireAttached(var attachments) ->
                     attachments.stream().allMatch(each -> bounds.range().contains(each.key()));
-            case Tick _,
-                    RangeChange _,
-                    PinCommand _,
-                    ResolveWrite _,
-                    ExpireSessions _,
-                    UpdateRegion _,
-                    ChangeRange _,
-                    InheritDeadlineOffsets _,
-                    ComputeHash _,
-                    MarkWatched _,
-                    RaiseVersionBase _,
-                    RenewVersions _,
-                    ExpireAllSessions _ ->
-                    true;
+            case Tick unused -> true;
+            case RangeChange unused -> true;
+            case PinCommand unused -> true;
+            case ResolveWrite unused -> true;
+            case ExpireSessions unused -> true;
+            case UpdateRegion unused -> true;
+            case ChangeRange unused -> true;
+            case InheritDeadlineOffsets unused -> true;
+            case ComputeHash unused -> true;
+            case MarkWatched unused -> true;
+            case RaiseVersionBase unused -> true;
+            case RenewVersions unused -> true;
+            case ExpireAllSessions unused -> true;
         };
     }
 

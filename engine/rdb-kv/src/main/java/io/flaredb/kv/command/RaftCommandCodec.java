@@ -81,9 +81,9 @@ public final class RaftCommandCodec {
     public static int sizeOf(RaftCommand entry) {
         return switch (entry) {
             case RaftCommand.Write(Command command) -> CommandCodec.sizeOf(command);
-            case RaftCommand.IdempotentWrite(_, _, Command command) ->
+            case RaftCommand.IdempotentWrite(var unused, var unused2, Command command) ->
                     SESSION_HEADER_BYTES + CommandCodec.sizeOf(command);
-            case RaftCommand.ResolveWrite(_, _) -> SESSION_HEADER_BYTES;
+            case RaftCommand.ResolveWrite(var unused, var unused2) -> SESSION_HEADER_BYTES;
             case RaftCommand.Batch(var parts) -> {
                 int size = 1 + Integer.BYTES;
                 for (RaftCommand.ClientCommand part : parts) {
@@ -91,11 +91,12 @@ public final class RaftCommandCodec {
                 }
                 yield size;
             }
-            case RaftCommand.Tick _, RaftCommand.MarkWatched _ -> 1;
+            case RaftCommand.Tick unused -> 1;
+            case RaftCommand.MarkWatched unused -> 1;
             case RaftCommand.PinCommand pin -> PinCommandCodec.sizeOf(pin);
-            case RaftCommand.Split(_, Bytes key, Bytes descriptor) ->
+            case RaftCommand.Split(var unused, Bytes key, Bytes descriptor) ->
                     1 + Long.BYTES + CommandCodec.keySize(key) + descriptor.size();
-            case RaftCommand.Merge _ -> 2 + 3 * Long.BYTES;
+            case RaftCommand.Merge unused -> 2 + 3 * Long.BYTES;
             case RaftCommand.Expire(var keys) -> 1 + keysSize(keys);
             case RaftCommand.ExpireAttached(var attachments) ->
                     1
@@ -105,16 +106,17 @@ public final class RaftCommandCodec {
                                             CommandCodec.keySize(each.key())
                                                     + each.leaseId().size())
                                     .sum();
-            case RaftCommand.ExpireSessions _,
-                    RaftCommand.ComputeHash _,
-                    RaftCommand.RaiseVersionBase _,
-                    RaftCommand.ExpireAllSessions _ ->
-                    1 + Long.BYTES;
+            case RaftCommand.ExpireSessions unused -> 1 + Long.BYTES;
+            case RaftCommand.ComputeHash unused -> 1 + Long.BYTES;
+            case RaftCommand.RaiseVersionBase unused -> 1 + Long.BYTES;
+            case RaftCommand.ExpireAllSessions unused -> 1 + Long.BYTES;
             case RaftCommand.RenewVersions(var keys) -> 1 + keysSize(keys);
-            case RaftCommand.InEpoch(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
+            case RaftCommand.InEpoch(var unused, RaftCommand command) ->
+                    1 + Long.BYTES + sizeOf(command);
             case RaftCommand.ChangeRange(var bounds) -> 1 + bounds.encode().length;
             case RaftCommand.InheritDeadlineOffsets(var offsets) -> 1 + offsets.encode().length;
-            case RaftCommand.Stamped(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
+            case RaftCommand.Stamped(var unused, RaftCommand command) ->
+                    1 + Long.BYTES + sizeOf(command);
             case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
         };
     }
@@ -147,7 +149,7 @@ public final class RaftCommandCodec {
             case RaftCommand.RaiseVersionBase(long base) ->
                     out.put(RAISE_VERSION_BASE).putLong(base);
             case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
-            case RaftCommand.Tick _ -> out.put(TICK);
+            case RaftCommand.Tick unused -> out.put(TICK);
             case RaftCommand.PinCommand pin -> PinCommandCodec.put(out, pin);
             case RaftCommand.Split(var child, Bytes key, Bytes descriptor) ->
                     CommandCodec.putKey(out.put(SPLIT).putLong(child.value()), key)
@@ -158,7 +160,7 @@ public final class RaftCommandCodec {
                             .putLong(source.id().value())
                             .putLong(source.version())
                             .putLong(source.confVersion());
-            case RaftCommand.MarkWatched _ -> out.put(MARK_WATCHED);
+            case RaftCommand.MarkWatched unused -> out.put(MARK_WATCHED);
             case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
             case RaftCommand.ExpireAttached(var attachments) -> {
                 out.put(EXPIRE_ATTACHED).putInt(attachments.size());

@@ -36,8 +36,8 @@ final class RestoreCommandCodec {
         return Long.BYTES
                 + 1
                 + switch (command.step()) {
-                    case RestoreStep.Close _ -> 2 * Long.BYTES;
-                    case RestoreStep.Begin _ -> Long.BYTES;
+                    case RestoreStep.Close unused -> 2 * Long.BYTES;
+                    case RestoreStep.Begin unused -> Long.BYTES;
                     case RestoreStep.LoadExtensions(var entries) ->
                             entries.stream()
                                     .mapToInt(each ->
@@ -45,7 +45,8 @@ final class RestoreCommandCodec {
                                                     + each.key().size()
                                                     + each.value().size())
                                     .sum();
-                    case RestoreStep.Cancel _, RestoreStep.Open _ -> 0;
+                    case RestoreStep.Cancel unused -> 0;
+                    case RestoreStep.Open unused -> 0;
                     case RestoreStep.Load(var entries) ->
                             entries.stream().mapToInt(RestoreCommandCodec::entrySize).sum();
                 };
@@ -63,9 +64,9 @@ final class RestoreCommandCodec {
         return switch (command.step()) {
             case RestoreStep.Close(long backupId, long restoredAttempt) ->
                     out.put(CLOSE).putLong(backupId).putLong(restoredAttempt);
-            case RestoreStep.Cancel _ -> out.put(CANCEL);
+            case RestoreStep.Cancel unused -> out.put(CANCEL);
             case RestoreStep.Begin(long versionBase) -> out.put(BEGIN).putLong(versionBase);
-            case RestoreStep.Open _ -> out.put(OPEN);
+            case RestoreStep.Open unused -> out.put(OPEN);
             case RestoreStep.LoadExtensions(var entries) -> {
                 out.put(LOAD_EXTENSIONS);
                 for (RawEntry entry : entries) {

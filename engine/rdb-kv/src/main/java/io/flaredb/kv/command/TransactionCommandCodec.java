@@ -31,18 +31,18 @@ final class TransactionCommandCodec {
     /** Returns the size without the tag. */
     static int sizeOf(Command.TransactionCommand command) {
         return switch (command) {
-            case Command.Prepare(_, Bytes anchor, var batch, var ranges, _) ->
+            case Command.Prepare(var unused, Bytes anchor, var batch, var ranges, var unused2) ->
                     ID_BYTES
                             + CommandCodec.keySize(anchor)
                             + CommandCodec.stepsSize(batch.steps())
                             + Integer.BYTES
                             + ranges.stream().mapToInt(CommandCodec::rangeSize).sum()
                             + 1;
-            case Command.Decide(_, var result, var participants) ->
+            case Command.Decide(var unused, var result, var participants) ->
                     ID_BYTES
                             + RaftCommandCodec.keysSize(participants)
                             + ResultCodec.encode(result).length;
-            case Command.Finish _ -> ID_BYTES + 1;
+            case Command.Finish unused -> ID_BYTES + 1;
             case Command.DeleteCommitRecords(var ids) -> Integer.BYTES + ids.size() * ID_BYTES;
         };
     }

@@ -38,7 +38,7 @@ public final class ExtensionExecutors {
     public CommandResult execute(long index, Command.Extension command) {
         Namespace namespace = command.namespace();
         return started.computeIfAbsent(
-                        namespace.type(), _ -> extensionOf(namespace).newExecutor(batch))
+                        namespace.type(), unused -> extensionOf(namespace).newExecutor(batch))
                 .execute(index, command);
     }
 

@@ -71,7 +71,7 @@ public final class SessionCache {
     }
 
     synchronized void remove(Slot slot) {
-        var _ = take(slot);
+        var unused = take(slot);
         resize(slot, 0);
     }
 

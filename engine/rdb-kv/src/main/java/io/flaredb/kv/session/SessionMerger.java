@@ -28,7 +28,9 @@ final class SessionMerger {
                 new SessionFloors(
                         Math.max(target.floors().shared(), source.floors().shared()),
                         target.floors().byOwner());
-        source.floors().byOwner().forEach((owner, floor) -> floors.raise(owner, floor, _ -> {}));
+        source.floors()
+                .byOwner()
+                .forEach((owner, floor) -> floors.raise(owner, floor, unused -> {}));
         ReplicaStorage storage = target.reader().storage();
         keys = target.reader().keys().otherArea();
         writer = new StagingWriter(storage, keys.all());
@@ -82,7 +84,7 @@ final class SessionMerger {
     private void addUnlessLost(SessionState session, SessionTable other) {
         SessionId id = session.id();
         if (other.mayHaveLost(id)) {
-            merged.floors().raise(id.owner(), id.startMillis() + 1, _ -> {});
+            merged.floors().raise(id.owner(), id.startMillis() + 1, unused -> {});
         } else {
             add(List.of(session));
         }

@@ -41,18 +41,17 @@ public record Footprint(
             case Command.CasBatch batch -> ofSteps(batch.steps(), List.of());
             case Command.Prepare prepare -> ofSteps(prepare.batch().steps(), prepare.ranges());
             case Command.CasDeleteRange delete -> ofRange(delete.range(), true);
-            case Command.RawPut _,
-                    Command.RawDelete _,
-                    Command.Restore _,
-                    Command.Extension _,
-                    Command.RawPutAll _,
-                    Command.RawDeleteRange _,
-                    Command.LeaseCommand _,
-                    Command.RejectEndedLease _,
-                    Command.Decide _,
-                    Command.Finish _,
-                    Command.DeleteCommitRecords _ ->
-                    NONE;
+            case Command.RawPut unused -> NONE;
+            case Command.RawDelete unused -> NONE;
+            case Command.Restore unused -> NONE;
+            case Command.Extension unused -> NONE;
+            case Command.RawPutAll unused -> NONE;
+            case Command.RawDeleteRange unused -> NONE;
+            case Command.LeaseCommand unused -> NONE;
+            case Command.RejectEndedLease unused -> NONE;
+            case Command.Decide unused -> NONE;
+            case Command.Finish unused -> NONE;
+            case Command.DeleteCommitRecords unused -> NONE;
         };
     }
 

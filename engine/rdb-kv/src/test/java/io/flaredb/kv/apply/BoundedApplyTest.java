@@ -100,7 +100,7 @@ class BoundedApplyTest extends StateMachineFixture {
                         engine.replicas(),
                         REGION,
                         new RegionBounds(1, KeyRange.ALL),
-                        (_, changes) -> changesPerBatch.add(changes.size()));
+                        (unused, changes) -> changesPerBatch.add(changes.size()));
         for (String prefix : prefixes) {
             run(
                     watched,

@@ -137,10 +137,7 @@ class ConflictValueBudgetTest extends StateMachineFixture {
             switch (result) {
                 case ApplyResult.Batch(var parts) -> outcomes.addAll(outcomes(parts));
                 case ApplyResult.Completed(DedupResult outcome) -> outcomes.add(outcome);
-                case ApplyResult.Done _,
-                        ApplyResult.Rejected _,
-                        ApplyResult.WrongRange _,
-                        ApplyResult.Blocked _ -> {}
+                default -> {}
             }
         }
         return outcomes;

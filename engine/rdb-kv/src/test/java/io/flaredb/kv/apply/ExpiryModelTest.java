@@ -72,7 +72,7 @@ final class ExpiryModelTest extends StateMachineFixture {
                         engine.replicas(),
                         REGION,
                         new RegionBounds(1, RANGE),
-                        (_, changes) ->
+                        (unused, changes) ->
                                 changes.stream()
                                         .filter(KvChange.Expire.class::isInstance)
                                         .forEach(observedEvents::add));
@@ -222,8 +222,8 @@ final class ExpiryModelTest extends StateMachineFixture {
 
     private void change(Bytes key, ExpiryChange change) {
         switch (change) {
-            case ExpiryChange.Keep _ -> {}
-            case ExpiryChange.Clear _ -> expiries.remove(key);
+            case ExpiryChange.Keep unused -> {}
+            case ExpiryChange.Clear unused -> expiries.remove(key);
             case ExpiryChange.After(long ttl) ->
                     expiries.put(key, new KeyExpiry.Deadline(regionTime + ttl));
             case ExpiryChange.Attach(Bytes lease) ->
@@ -278,7 +278,7 @@ final class ExpiryModelTest extends StateMachineFixture {
     }
 
     private List<Bytes> someKeys() {
-        return KEYS.stream().filter(_ -> random.nextBoolean()).toList();
+        return KEYS.stream().filter(unused -> random.nextBoolean()).toList();
     }
 
     private <T> T anyOf(List<T> choices) {

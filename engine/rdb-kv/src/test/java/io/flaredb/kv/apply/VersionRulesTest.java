@@ -104,8 +104,8 @@ class VersionRulesTest {
 
         private static Command single(CasStep step) {
             return switch (step) {
-                case CasStep.Remove _ -> throw new AssertionError("not generated: " + step);
-                case CasStep.Swap(var key, var expected, var value, _) ->
+                case CasStep.Remove unused -> throw new AssertionError("not generated: " + step);
+                case CasStep.Swap(var key, var expected, var value, var unused) ->
                         new Command.CompareAndSwap(key, expected, value);
                 case CasStep.Delete(var key, var expected) ->
                         new Command.CompareAndDelete(key, expected);
@@ -188,16 +188,18 @@ class VersionRulesTest {
         private CommandResult execute(Command command) {
             CommandResult outcome = model.apply(command);
             switch (command) {
-                case Command.CompareAndSwap(var key, _, _, _)
+                case Command.CompareAndSwap(var key, var unused, var unused2, var unused3)
                         when outcome instanceof CommandResult.Swapped(long version) ->
                         assertIncreases(key, version);
-                case Command.CasPut(var key, _, _)
+                case Command.CasPut(var key, var unused, var unused2)
                         when outcome instanceof CommandResult.Swapped(long version) ->
                         assertIncreases(key, version);
                 case Command.CasBatch(var steps)
                         when outcome instanceof CommandResult.BatchSwapped(var versions) -> {
                     for (int i = 0; i < steps.size(); i++) {
-                        if (steps.get(i) instanceof CasStep.Swap(var key, _, _, _)) {
+                        if (steps.get(i)
+                                instanceof
+                                CasStep.Swap(var key, var unused, var unused2, var unused3)) {
                             assertIncreases(key, versions.get(i));
                         }
                     }

@@ -48,7 +48,7 @@ class SessionOwnersTest extends StateMachineFixture {
     }
 
     private void expireIdle(long beforeMillis) {
-        var _ =
+        var unused =
                 inEntry(batch -> {
                     batch.expireSessions(beforeMillis);
                     return true;
@@ -98,14 +98,14 @@ class SessionOwnersTest extends StateMachineFixture {
             DedupResult result = random.nextInt(5) == 0 ? resolve(id) : write(id);
             DedupResult earlier = decided.get(client);
             switch (result) {
-                case DedupResult.Applied _ -> assertThat(earlier).as("seed " + seed).isNull();
-                case DedupResult.Fenced _ ->
+                case DedupResult.Applied unused -> assertThat(earlier).as("seed " + seed).isNull();
+                case DedupResult.Fenced unused ->
                         assertThat(earlier).as("seed " + seed).isIn(null, result);
                 case DedupResult.Duplicate(CommandResult stored) ->
                         assertThat(earlier)
                                 .as("seed " + seed)
                                 .isEqualTo(new DedupResult.Applied(stored));
-                case DedupResult.Expired _ -> {}
+                case DedupResult.Expired unused -> {}
             }
             if (result instanceof DedupResult.Applied || result instanceof DedupResult.Fenced) {
                 decided.put(client, result);
@@ -157,7 +157,7 @@ class SessionOwnersTest extends StateMachineFixture {
     void lowestFloorBecomesSharedWhenThereAreTooManyOwners() {
         SessionFloors floors = new SessionFloors(0, Map.of());
         for (long owner = 1; owner <= SessionFloors.MAX_OWNERS + 1; owner++) {
-            floors.raise(owner, START + owner, _ -> {});
+            floors.raise(owner, START + owner, unused -> {});
         }
 
         assertThat(floors.byOwner()).hasSize(SessionFloors.MAX_OWNERS);

@@ -46,7 +46,9 @@ final class CounterScript {
         switch (choose.below(4)) {
             case 0 ->
                     client.send(
-                            key, new Command.CasIncrement(key, value), _ -> model.add(key, value));
+                            key,
+                            new Command.CasIncrement(key, value),
+                            unused -> model.add(key, value));
             case 1 ->
                     sendConditional(
                             new Command.CompareAndDelete(key, version),

@@ -111,7 +111,8 @@ final class RetryingClient {
                     trace.countIf(
                             request.id().sessionStartMillis() < retainedFromMillis,
                             RareState.SESSION_EXPIRED);
-            case DedupResult.Fenced _ -> throw new AssertionError("an unresolved write is fenced");
+            case DedupResult.Fenced unused ->
+                    throw new AssertionError("an unresolved write is fenced");
         }
     }
 }

@@ -105,7 +105,7 @@ final class TransferScript {
                         new Command.CasBatch(steps),
                         List.of(),
                         choose.oneIn(2));
-        return client.send(key, prepare, _ -> {})
+        return client.send(key, prepare, unused -> {})
                         instanceof
                         ApplyResult.Completed(DedupResult.Applied(CommandResult.Prepared vote))
                 && vote.matched();
@@ -121,7 +121,7 @@ final class TransferScript {
                 client.send(
                         transfer.anchor(),
                         decision,
-                        _ -> {
+                        unused -> {
                             transfer.onCommit().run();
                             trace.countIf(
                                     !decision.participants().isEmpty(),

@@ -267,7 +267,8 @@ public final class JRaftHost implements RaftHost {
                         .map(JRaftGroup::snapshot)
                         .toArray(CompletableFuture<?>[]::new);
         // A group fails if it is stopping, or is already saving or installing a snapshot.
-        return CompletableFuture.allOf(snapshots).handle((_, _) -> snapshots.length == all.size());
+        return CompletableFuture.allOf(snapshots)
+                .handle((unused, unused2) -> snapshots.length == all.size());
     }
 
     @Override

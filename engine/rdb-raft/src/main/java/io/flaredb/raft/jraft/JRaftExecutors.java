@@ -106,7 +106,7 @@ public final class JRaftExecutors {
     public static JRaftExecutors of(HostRole role) {
         return BY_ROLE.computeIfAbsent(
                 role,
-                _ ->
+                unused ->
                         switch (role) {
                             case STORE -> new JRaftExecutors("raft", STORE_THREADS);
                             case PLACEMENT_DRIVER -> new JRaftExecutors("pd-raft", PD_THREADS);

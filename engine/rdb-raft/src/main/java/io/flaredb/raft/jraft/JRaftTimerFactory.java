@@ -28,7 +28,8 @@ import java.util.concurrent.TimeUnit;
 public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
     private static final long TICK_MILLIS = 50;
     private static final int TICKS_PER_WHEEL = 512;
-    private static final ScopedValue<Boolean> DETECTING_FAILURE = ScopedValue.newInstance();
+    private static final ThreadLocal<Boolean> DETECTING_FAILURE =
+            ThreadLocal.withInitial(() -> false);
 
     /** JRaft never intends to wait longer than an election timeout. */
     static final Duration MAX_DELAY = RaftTiming.MAX_TIMEOUT;
@@ -54,7 +55,7 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
 
     /** Returns whether the calling thread is deciding whether a leader or its quorum has failed. */
     public static boolean isDetectingFailure() {
-        return DETECTING_FAILURE.isBound();
+        return DETECTING_FAILURE.get();
     }
 
     @Override
@@ -76,12 +77,14 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
         @Override
         public Timeout newTimeout(TimerTask task, long delay, TimeUnit unit) {
             return delegate.newTimeout(
-                    timeout ->
-                            ScopedValue.where(DETECTING_FAILURE, true)
-                                    .call(() -> {
-                                        task.run(timeout);
-                                        return true;
-                                    }),
+                    timeout -> {
+                        DETECTING_FAILURE.set(true);
+                        try {
+                            task.run(timeout);
+                        } finally {
+                            DETECTING_FAILURE.remove();
+                        }
+                    },
                     delay,
                     unit);
         }

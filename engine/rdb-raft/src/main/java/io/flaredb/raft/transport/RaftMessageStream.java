@@ -228,7 +228,7 @@ final class RaftMessageStream {
 
     /** Closes the stream and fails its pending calls. */
     synchronized void close() {
-        cancelDraining(_ -> true);
+        cancelDraining(unused -> true);
         if (current != null) {
             current.sender().end();
             current.close();

@@ -20,9 +20,6 @@ import io.flaredb.shaded.jraft.storage.snapshot.SnapshotExecutorImpl;
 import io.flaredb.shaded.jraft.util.RpcFactoryHelper;
 import io.flaredb.shaded.jraft.util.Utils;
 import java.io.IOException;
-import java.lang.classfile.ClassFile;
-import java.lang.classfile.ClassModel;
-import java.lang.classfile.constantpool.MemberRefEntry;
 import java.lang.invoke.MethodType;
 import java.net.URISyntaxException;
 import java.nio.ByteBuffer;
@@ -36,11 +33,16 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import java.util.stream.StreamSupport;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.objectweb.asm.ClassReader;
+import org.objectweb.asm.ClassVisitor;
+import org.objectweb.asm.MethodVisitor;
+import org.objectweb.asm.Opcodes;
 
 /**
  * Verifies FlareDB's assumptions about JRaft internals. The compiler cannot check them, and a JRaft
@@ -51,7 +53,7 @@ class JRaftCompatibilityTest {
     private static final Pattern REPLACED =
             Pattern.compile("io/flaredb/(shaded/patch/|raft/|shaded/.*(Outter|RpcRequests)).*");
 
-    private static final List<ClassModel> JRAFT_CLASSES = new ArrayList<>();
+    private static final List<ClassReader> JRAFT_CLASSES = new ArrayList<>();
 
     @TempDir Path directory;
 
@@ -71,19 +73,18 @@ class JRaftCompatibilityTest {
     private static void readClasses(Path root) throws IOException {
         try (Stream<Path> files = Files.walk(root.resolve("io/flaredb/shaded/jraft"))) {
             for (Path file : files.filter(path -> path.toString().endsWith(".class")).toList()) {
-                JRAFT_CLASSES.add(ClassFile.of().parse(file));
+                JRAFT_CLASSES.add(new ClassReader(Files.readAllBytes(file)));
             }
         }
     }
 
     @Test
     void replacedClassesHaveEveryMemberThatJRaftUses() {
-        List<MemberRefEntry> references =
+        List<Member> references =
                 JRAFT_CLASSES.stream()
                         .filter(type -> !REPLACED.matcher(nameOf(type)).matches())
                         .flatMap(JRaftCompatibilityTest::references)
-                        .filter(member ->
-                                REPLACED.matcher(member.owner().asInternalName()).matches())
+                        .filter(member -> REPLACED.matcher(member.owner()).matches())
                         .toList();
 
         assertThat(references).isNotEmpty();
@@ -141,12 +142,7 @@ class JRaftCompatibilityTest {
                                                 describe(member)
                                                         .endsWith(
                                                                 "/ThreadPoolsFactory.runInThread")))
-                        .filter(type ->
-                                type.methods().stream()
-                                        .anyMatch(method ->
-                                                method.methodName()
-                                                        .stringValue()
-                                                        .startsWith("lambda$")))
+                        .filter(JRaftCompatibilityTest::hasLambda)
                         .map(type -> nameOf(type).replace('/', '.'))
                         .toList();
 
@@ -197,25 +193,55 @@ class JRaftCompatibilityTest {
                 .getFirst();
     }
 
-    private static String nameOf(ClassModel type) {
-        return type.thisClass().asInternalName();
+    private static String nameOf(ClassReader type) {
+        return type.getClassName();
     }
 
-    private static Stream<MemberRefEntry> references(ClassModel type) {
-        return StreamSupport.stream(type.constantPool().spliterator(), false)
-                .filter(MemberRefEntry.class::isInstance)
-                .map(MemberRefEntry.class::cast);
+    private static Stream<Member> references(ClassReader type) {
+        char[] buffer = new char[type.getMaxStringLength()];
+        // In the constant pool, the tags 9 to 11 refer to a field or method (JVMS 4.4.2).
+        return IntStream.range(1, type.getItemCount())
+                .map(type::getItem)
+                .filter(at -> at > 0 && type.readByte(at - 1) >= 9 && type.readByte(at - 1) <= 11)
+                .mapToObj(at -> {
+                    int nameAndType = type.getItem(type.readUnsignedShort(at + 2));
+                    return new Member(
+                            type.readClass(at, buffer),
+                            type.readUTF8(nameAndType, buffer),
+                            type.readUTF8(nameAndType + 2, buffer));
+                });
     }
 
-    private static String describe(MemberRefEntry member) {
-        return member.owner().asInternalName() + "." + member.name().stringValue();
+    private record Member(String owner, String name, String type) {}
+
+    private static boolean hasLambda(ClassReader type) {
+        List<String> methods = new ArrayList<>();
+        type.accept(
+                new ClassVisitor(Opcodes.ASM9) {
+                    @Override
+                    public @Nullable MethodVisitor visitMethod(
+                            int access,
+                            String name,
+                            String descriptor,
+                            String signature,
+                            String[] thrown) {
+                        methods.add(name);
+                        return null;
+                    }
+                },
+                ClassReader.SKIP_CODE);
+        return methods.stream().anyMatch(name -> name.startsWith("lambda$"));
+    }
+
+    private static String describe(Member member) {
+        return member.owner() + "." + member.name();
     }
 
     /** Returns whether the referenced public field, method or constructor exists. */
-    private static boolean exists(MemberRefEntry member) {
+    private static boolean exists(Member member) {
         Class<?> owner;
         try {
-            owner = Class.forName(member.owner().asInternalName().replace('/', '.'));
+            owner = Class.forName(member.owner().replace('/', '.'));
         } catch (ClassNotFoundException e) {
             return false;
         }
@@ -235,7 +261,7 @@ class JRaftCompatibilityTest {
                 Arrays.stream(owner.getConstructors())
                         .map(constructor ->
                                 "<init>" + descriptor(void.class, constructor.getParameterTypes()));
-        String wanted = member.name().stringValue() + member.type().stringValue();
+        String wanted = member.name() + member.type();
         return Stream.of(fields, methods, constructors)
                 .flatMap(names -> names)
                 .anyMatch(wanted::equals);

@@ -411,7 +411,7 @@ class ThreeReplicasTest {
         condition.setDiagnosis(healthy);
         changeWithRetry(current ->
                 current.transferLeadership(leader.self())
-                        .thenCompose(_ -> leader.addPeer(joining.self())));
+                        .thenCompose(unused -> leader.addPeer(joining.self())));
         awaitSameContents(1, 2, 3, 4);
     }
 }

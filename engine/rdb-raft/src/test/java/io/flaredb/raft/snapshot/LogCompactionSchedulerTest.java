@@ -77,7 +77,7 @@ class LogCompactionSchedulerTest {
                         RaftOptions.defaults(1, 1),
                         null,
                         new LogCompactionScheduler(),
-                        _ -> {});
+                        unused -> {});
         CompletableFuture<Boolean> requested = new CompletableFuture<>();
         snapshots.setSnapshotTask(() -> requested.complete(true));
 

@@ -19,8 +19,8 @@ final class AppendAdmissionTest {
     private final AppendAdmission admission =
             new AppendAdmission(
                     () -> hasSpace,
-                    _ -> hasReserve,
-                    _ -> hasReserveForData,
+                    unused -> hasReserve,
+                    unused -> hasReserveForData,
                     entry -> entry.get() == 'p',
                     () -> nowNanos);
 

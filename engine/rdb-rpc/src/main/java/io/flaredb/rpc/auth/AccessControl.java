@@ -126,7 +126,7 @@ public final class AccessControl {
                 identify(
                         certificate == null ? null : new PeerCertificate(certificate, this),
                         authorization);
-        var _ = privilegesOf(caller);
+        var unused = privilegesOf(caller);
         return caller;
     }
 

@@ -63,7 +63,7 @@ public final class PeerConnectionMover extends ByteToMessageDecoder {
                     }
                 };
         channel.deregister()
-                .addListener(_ -> {
+                .addListener(unused -> {
                     if (channel.isOpen()) {
                         peerLoops.register(channel.newPromise().addListener(resume));
                     }

@@ -346,7 +346,7 @@ public final class TlsConnectionGuard {
                 return;
             }
             peers.add(peer);
-            context.channel().closeFuture().addListener(_ -> peers.remove(peer));
+            context.channel().closeFuture().addListener(unused -> peers.remove(peer));
         }
     }
 }

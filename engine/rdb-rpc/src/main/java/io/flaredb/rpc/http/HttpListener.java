@@ -137,7 +137,7 @@ public final class HttpListener implements AutoCloseable {
                                     CONNECTION_TIMEOUT.toMillis(),
                                     TimeUnit.MILLISECONDS);
             channel.closeFuture()
-                    .addListener(_ -> {
+                    .addListener(unused -> {
                         connections.remove(channel);
                         timeout.cancel(false);
                     });
@@ -193,7 +193,7 @@ public final class HttpListener implements AutoCloseable {
             context.pipeline().remove(HttpObjectAggregator.class);
             connections.add(channel);
             String path = new QueryStringDecoder(request.uri()).rawPath();
-            var _ =
+            var unused =
                     route(channel, path, request)
                             .exceptionally(failure -> {
                                 LOG.error("HTTP request failed unexpectedly", failure);

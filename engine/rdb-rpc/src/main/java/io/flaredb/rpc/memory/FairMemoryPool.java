@@ -88,7 +88,7 @@ public final class FairMemoryPool {
         }
 
         Share addToPart(Object key, long deltaBytes) {
-            Share part = parts.computeIfAbsent(key, _ -> new Share(++lastShareId));
+            Share part = parts.computeIfAbsent(key, unused -> new Share(++lastShareId));
             if (deltaBytes != 0) {
                 partsBySize.remove(part);
                 part.bytes += deltaBytes;
@@ -207,7 +207,7 @@ public final class FairMemoryPool {
         }
 
         void unpin() {
-            var _ = setPinned(false);
+            var unused = setPinned(false);
         }
 
         private boolean setPinned(boolean value) {

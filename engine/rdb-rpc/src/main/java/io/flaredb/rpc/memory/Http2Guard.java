@@ -209,7 +209,7 @@ final class Http2Guard {
                         List<TrackedStream> closed = draining;
                         draining = new ArrayList<>();
                         context.writeAndFlush(Unpooled.EMPTY_BUFFER)
-                                .addListener(_ -> closed.forEach(TrackedStream::release));
+                                .addListener(unused -> closed.forEach(TrackedStream::release));
                     });
         }
     }
@@ -265,7 +265,7 @@ final class Http2Guard {
         public CallBacklog backlog(InboundCall.MethodQueue methodQueue) {
             return backlogs.computeIfAbsent(
                     path,
-                    _ ->
+                    unused ->
                             new CallBacklog(
                                     context.channel(),
                                     methodQueue,
@@ -281,7 +281,7 @@ final class Http2Guard {
             held = null;
             try {
                 startCall(headers, false);
-                var _ =
+                var unused =
                         http2.decoder()
                                 .frameListener()
                                 .onDataRead(context, stream.id(), data, 0, isComplete);
@@ -321,7 +321,7 @@ final class Http2Guard {
                             context,
                             stream.id(),
                             REJECTIONS.computeIfAbsent(
-                                    status, _ -> encoded(trailers(status, true))),
+                                    status, unused -> encoded(trailers(status, true))),
                             0,
                             true,
                             context.newPromise());

@@ -77,7 +77,7 @@ public final class ClusterClock implements InstantSource {
      * This suits timestamps, which can catch up later but can never go back.
      */
     public long limitToUndisputed(long millis) {
-        return state instanceof Disputed(long earliest, long _)
+        return state instanceof Disputed(long earliest, long unused)
                 ? Math.min(millis, monotonicMillis() + earliest)
                 : millis;
     }
@@ -112,7 +112,7 @@ public final class ClusterClock implements InstantSource {
     public long skewMillis() {
         long own = systemMillis() - monotonicMillis();
         return switch (state) {
-            case Alone _ -> 0;
+            case Alone unused -> 0;
             case Agreed(long offset) -> own - offset;
             case Disputed(long earliest, long latest) ->
                     own - earliest > latest - own ? own - earliest : own - latest;

@@ -34,7 +34,7 @@ public final class LagMonitor {
 
     private void scheduleProbe() {
         dueNanos = System.nanoTime() + INTERVAL_NANOS;
-        var _ =
+        var unused =
                 loops.schedule(
                         () -> {
                             long lag = lagNanos();

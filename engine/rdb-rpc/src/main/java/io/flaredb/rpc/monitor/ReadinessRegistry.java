@@ -7,7 +7,7 @@ import java.util.function.Supplier;
 @FunctionalInterface
 public interface ReadinessRegistry {
     /** Ignores all checks. */
-    ReadinessRegistry NONE = _ -> {};
+    ReadinessRegistry NONE = unused -> {};
 
     /**
      * Adds a check.

@@ -224,7 +224,7 @@ public final class PeerMonitor implements AutoCloseable {
         for (String peer : wanted) {
             try {
                 links.computeIfAbsent(
-                        peer, _ -> new PeerLink(HostAndPort.parse(peer), credentials, clock));
+                        peer, unused -> new PeerLink(HostAndPort.parse(peer), credentials, clock));
             } catch (IllegalArgumentException e) { // must not affect the other servers
                 LOG.debug("cannot ping {}: {}", peer, e.getMessage());
             }
@@ -359,7 +359,7 @@ public final class PeerMonitor implements AutoCloseable {
     public synchronized void close() {
         closed = true;
         timer.shutdown();
-        var _ = updateLinks();
+        var unused = updateLinks();
         metrics.close();
     }
 

@@ -25,7 +25,7 @@ class HttpListenerTest {
                     MAX_CONNECTIONS,
                     Map.of(
                             "/a",
-                            HttpRoute.get(_ ->
+                            HttpRoute.get(unused ->
                                     CompletableFuture.completedFuture(HttpReply.text(200, "body"))),
                             "/api/echo",
                             HttpRoute.post(call ->
@@ -34,7 +34,7 @@ class HttpListenerTest {
                                                     200,
                                                     call.headers().get("x") + " " + call.body()))),
                             "/broken",
-                            HttpRoute.get(_ ->
+                            HttpRoute.get(unused ->
                                     CompletableFuture.failedFuture(
                                             new IllegalStateException("expected by the test")))));
 

@@ -1,8 +1,6 @@
 package io.flaredb.storage.cache;
 
 import io.flaredb.storage.ColumnFamily;
-import java.lang.foreign.MemorySegment;
-import java.lang.foreign.ValueLayout;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -43,13 +41,13 @@ final class CacheLayout {
     /** The slot index that means "not found". */
     static final int NONE = -1;
 
-    private final MemorySegment memory;
+    private final NativeMemory memory;
     private final long sets;
 
     /** Creates a layout over {@code memory}, whose size must be a multiple of the set size. */
-    CacheLayout(MemorySegment memory) {
+    CacheLayout(NativeMemory memory) {
         this.memory = memory;
-        this.sets = memory.byteSize() / SET_BYTES;
+        this.sets = memory.size() / SET_BYTES;
     }
 
     long setOf(long hash) {
@@ -61,9 +59,9 @@ final class CacheLayout {
         int tag = tag(hash);
         long header = header(family, key.length, 0);
         for (int i = 0; i < SLOTS; i++) {
-            if (memory.get(ValueLayout.JAVA_INT, tagAt(set, i)) == tag) {
+            if (memory.getInt(tagAt(set, i)) == tag) {
                 long slot = slotAt(set, i);
-                long found = memory.get(ValueLayout.JAVA_LONG, slot);
+                long found = memory.getLong(slot);
                 if (found - valueLength(found) == header
                         && KeyHash.isAt(memory, slot + Long.BYTES, key)) {
                     return i;
@@ -79,31 +77,31 @@ final class CacheLayout {
      */
     byte @Nullable [] value(long set, int index, byte[] key, int maxBytes) {
         long slot = slotAt(set, index);
-        int length = valueLength(memory.get(ValueLayout.JAVA_LONG, slot));
+        int length = valueLength(memory.getLong(slot));
         if (key.length + length > MAX_ENTRY_BYTES) {
             return null;
         }
         byte[] value = new byte[Math.min(length, maxBytes)];
         long at = slot + Long.BYTES + key.length;
-        MemorySegment.copy(memory, ValueLayout.JAVA_BYTE, at, value, 0, value.length);
+        memory.read(at, value);
         return value;
     }
 
     /** Loads the set's tags into the CPU cache. The result is meaningless. */
     int touchTags(long set) {
-        return memory.get(ValueLayout.JAVA_INT, tagAt(set, 0));
+        return memory.getInt(tagAt(set, 0));
     }
 
     /** Loads the first bytes of the slot that may hold the key, like {@link #touchTags}. */
     long touchSlot(long set, long hash, int bytes) {
         int tag = tag(hash);
         int index = 0;
-        while (index < SLOTS - 1 && memory.get(ValueLayout.JAVA_INT, tagAt(set, index)) != tag) {
+        while (index < SLOTS - 1 && memory.getInt(tagAt(set, index)) != tag) {
             index++;
         }
         long touched = 0;
         for (long at = 0; at < bytes; at += CACHE_LINE_BYTES) {
-            touched += memory.get(ValueLayout.JAVA_LONG, slotAt(set, index) + at);
+            touched += memory.getLong(slotAt(set, index) + at);
         }
         return touched;
     }
@@ -111,7 +109,7 @@ final class CacheLayout {
     /** Returns the index of an empty slot, or {@link #NONE}. */
     int free(long set) {
         for (int i = 0; i < SLOTS; i++) {
-            if (memory.get(ValueLayout.JAVA_INT, tagAt(set, i)) == 0) {
+            if (memory.getInt(tagAt(set, i)) == 0) {
                 return i;
             }
         }
@@ -120,8 +118,8 @@ final class CacheLayout {
 
     /** Returns the index of the slot to evict, chosen round-robin. */
     int nextVictim(long set) {
-        int next = memory.get(ValueLayout.JAVA_INT, set + NEXT_AT);
-        memory.set(ValueLayout.JAVA_INT, set + NEXT_AT, (next + 1) % SLOTS);
+        int next = memory.getInt(set + NEXT_AT);
+        memory.setInt(set + NEXT_AT, (next + 1) % SLOTS);
         return next;
     }
 
@@ -129,16 +127,16 @@ final class CacheLayout {
     void write(long set, int index, long hash, ColumnFamily family, byte[] key, byte[] value) {
         empty(set, index);
         long slot = slotAt(set, index);
-        memory.set(ValueLayout.JAVA_LONG, slot, header(family, key.length, value.length));
+        memory.setLong(slot, header(family, key.length, value.length));
         long at = slot + Long.BYTES;
-        MemorySegment.copy(key, 0, memory, ValueLayout.JAVA_BYTE, at, key.length);
+        memory.write(at, key);
         at += key.length;
-        MemorySegment.copy(value, 0, memory, ValueLayout.JAVA_BYTE, at, value.length);
-        memory.set(ValueLayout.JAVA_INT, tagAt(set, index), tag(hash));
+        memory.write(at, value);
+        memory.setInt(tagAt(set, index), tag(hash));
     }
 
     void empty(long set, int index) {
-        memory.set(ValueLayout.JAVA_INT, tagAt(set, index), 0);
+        memory.setInt(tagAt(set, index), 0);
     }
 
     void empty(long set) {

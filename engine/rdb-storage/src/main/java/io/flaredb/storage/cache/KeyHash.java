@@ -1,8 +1,6 @@
 package io.flaredb.storage.cache;
 
 import io.flaredb.storage.ColumnFamily;
-import java.lang.foreign.MemorySegment;
-import java.lang.foreign.ValueLayout;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
@@ -58,15 +56,15 @@ public final class KeyHash {
      *
      * @param at a multiple of eight
      */
-    static boolean isAt(MemorySegment memory, long at, byte[] key) {
+    static boolean isAt(NativeMemory memory, long at, byte[] key) {
         int i = 0;
         for (; i + Long.BYTES <= key.length; i += Long.BYTES) {
-            if (memory.get(ValueLayout.JAVA_LONG, at + i) != (long) WORD.get(key, i)) {
+            if (memory.getLong(at + i) != (long) WORD.get(key, i)) {
                 return false;
             }
         }
         for (; i < key.length; i++) {
-            if (memory.get(ValueLayout.JAVA_BYTE, at + i) != key[i]) {
+            if (memory.getByte(at + i) != key[i]) {
                 return false;
             }
         }

@@ -3,9 +3,6 @@ package io.flaredb.storage.cache;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.Mutation;
-import java.lang.foreign.Arena;
-import java.lang.foreign.MemorySegment;
-import java.lang.foreign.ValueLayout;
 import java.lang.invoke.VarHandle;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -51,10 +48,7 @@ public final class RowCache implements AutoCloseable {
      */
     private static final int PREFETCH_BATCH_SIZE = 32;
 
-    private static final VarHandle STATE = ValueLayout.JAVA_LONG.varHandle();
-
-    private final Arena arena = Arena.ofShared();
-    private final MemorySegment memory;
+    private final NativeMemory memory;
     private final CacheLayout slots;
     private final AtomicLong replacements = new AtomicLong(); // counts calls of replace
 
@@ -71,7 +65,7 @@ public final class RowCache implements AutoCloseable {
      */
     public RowCache(long bytes) {
         memory =
-                arena.allocate(
+                new NativeMemory(
                         bytes / CacheLayout.SET_BYTES * CacheLayout.SET_BYTES,
                         CacheLayout.CACHE_LINE_BYTES);
         slots = new CacheLayout(memory);
@@ -124,7 +118,7 @@ public final class RowCache implements AutoCloseable {
         if (!used) {
             used = true;
         }
-        if (!STATE.compareAndSet(memory, set, state, state | LOCKED)) {
+        if (!memory.compareAndSet(set, state, state | LOCKED)) {
             return;
         }
         VarHandle.storeStoreFence();
@@ -140,7 +134,7 @@ public final class RowCache implements AutoCloseable {
                 }
             }
         } finally { // unlock even after a StackOverflowError
-            STATE.getAndAdd(memory, set, CHANGE - LOCKED);
+            memory.getAndAdd(set, CHANGE - LOCKED);
         }
     }
 
@@ -242,7 +236,7 @@ public final class RowCache implements AutoCloseable {
         if (find(set, hash, change) != CacheLayout.NONE) {
             long state = lock(set);
             put(set, hash, change, (state & BUSY_MASK) == 0);
-            STATE.getAndAdd(memory, set, CHANGE - LOCKED);
+            memory.getAndAdd(set, CHANGE - LOCKED);
         }
     }
 
@@ -274,13 +268,13 @@ public final class RowCache implements AutoCloseable {
 
     /** Runs a bulk change. Reads bypass the cache meanwhile, and the cache is empty afterwards. */
     public <X extends Exception> void clearAround(BulkChange<X> change) throws X {
-        for (long set = 0; set < memory.byteSize() && !closed; set += CacheLayout.SET_BYTES) {
+        for (long set = 0; set < memory.size() && !closed; set += CacheLayout.SET_BYTES) {
             block(set);
         }
         try {
             change.run();
         } finally {
-            for (long set = 0; set < memory.byteSize() && !closed; set += CacheLayout.SET_BYTES) {
+            for (long set = 0; set < memory.size() && !closed; set += CacheLayout.SET_BYTES) {
                 lock(set);
                 slots.empty(set);
                 unlockAndUnblock(set);
@@ -294,7 +288,7 @@ public final class RowCache implements AutoCloseable {
         do {
             state = state(set);
             blocked = (state + BLOCKER) | ((state & BLOCKER_MASK) == 0 ? 0 : CONTENDED);
-        } while (!STATE.compareAndSet(memory, set, state, blocked));
+        } while (!memory.compareAndSet(set, state, blocked));
     }
 
     /**
@@ -304,7 +298,7 @@ public final class RowCache implements AutoCloseable {
     private long lock(long set) {
         for (int spins = 0; ; spins++) {
             long state = state(set);
-            if ((state & LOCKED) == 0 && STATE.compareAndSet(memory, set, state, state | LOCKED)) {
+            if ((state & LOCKED) == 0 && memory.compareAndSet(set, state, state | LOCKED)) {
                 VarHandle.storeStoreFence();
                 return state;
             }
@@ -326,7 +320,7 @@ public final class RowCache implements AutoCloseable {
             if ((unblocked & BLOCKER_MASK) == 0) {
                 unblocked &= ~CONTENDED;
             }
-        } while (!STATE.compareAndSet(memory, set, state, unblocked));
+        } while (!memory.compareAndSet(set, state, unblocked));
     }
 
     private static long hash(Mutation change) {
@@ -338,7 +332,7 @@ public final class RowCache implements AutoCloseable {
     }
 
     private boolean isUncacheable(byte[] key) {
-        return closed || key.length > CacheLayout.MAX_ENTRY_BYTES || memory.byteSize() == 0;
+        return closed || key.length > CacheLayout.MAX_ENTRY_BYTES || memory.size() == 0;
     }
 
     private static boolean fits(byte[] key, byte[] stored) {
@@ -346,7 +340,7 @@ public final class RowCache implements AutoCloseable {
     }
 
     private long state(long set) {
-        return (long) STATE.getVolatile(memory, set);
+        return memory.getVolatile(set);
     }
 
     /** Frees the memory. Concurrent reads and writes may fail. */
@@ -354,7 +348,7 @@ public final class RowCache implements AutoCloseable {
     public void close() {
         if (!closed) {
             closed = true;
-            arena.close();
+            memory.close();
         }
     }
 }

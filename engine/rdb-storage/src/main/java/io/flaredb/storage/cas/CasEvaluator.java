@@ -74,7 +74,7 @@ public final class CasEvaluator {
     /** The keys whose large records the batch has overwritten or deleted. */
     private final Set<Bytes> replacedLarge = new HashSet<>();
 
-    private IntPredicate conflictValueBudget = _ -> true;
+    private IntPredicate conflictValueBudget = unused -> true;
     private final List<ExpiryUpdate> expiryUpdates = new ArrayList<>();
     private RegionVariables variables;
     private long versionFloor;
@@ -210,7 +210,8 @@ public final class CasEvaluator {
                     switch (steps.get(i)) {
                         case CasStep.Write write ->
                                 nextVersion(write.key(), current.get(i).version());
-                        case CasStep.Delete _, CasStep.Remove _ -> 0L;
+                        case CasStep.Delete unused -> 0L;
+                        case CasStep.Remove unused -> 0L;
                         case CasStep.Check check -> check.expectedVersion();
                     });
         }
@@ -330,7 +331,7 @@ public final class CasEvaluator {
     private void addIndexChanges(WriteSet writes) {
         for (ExpiryUpdate update : expiryUpdates) {
             switch (update) {
-                case ExpiryUpdate.KeyChanged(Bytes key, _, KeyExpiry after) ->
+                case ExpiryUpdate.KeyChanged(Bytes key, var unused, KeyExpiry after) ->
                         writes.add(
                                 new Mutation(
                                         ColumnFamily.EXPIRY,
@@ -359,8 +360,8 @@ public final class CasEvaluator {
 
     private @Nullable KeyExpiry resolve(ExpiryChange change, @Nullable KeyExpiry current) {
         return switch (change) {
-            case ExpiryChange.Keep _ -> current;
-            case ExpiryChange.Clear _ -> null;
+            case ExpiryChange.Keep unused -> current;
+            case ExpiryChange.Clear unused -> null;
             case ExpiryChange.After(long ttlMillis) ->
                     KeyExpiry.Deadline.after(variable(RegionVariable.REGION_TIME), ttlMillis);
             case ExpiryChange.Attach(Bytes leaseId) -> new KeyExpiry.Attached(leaseId);

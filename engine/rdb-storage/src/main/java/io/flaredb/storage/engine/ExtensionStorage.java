@@ -36,7 +36,7 @@ public final class ExtensionStorage implements ExtensionReader {
 
     @Override
     public void scan(KeyRange range, Visitor visitor) {
-        var _ =
+        var unused =
                 atSnapshot(snapshot -> {
                     snapshot.scan(range, visitor);
                     return true;
@@ -46,7 +46,7 @@ public final class ExtensionStorage implements ExtensionReader {
     /** Returns the first namespace that has an entry in a range, or null if there is none. */
     public @Nullable Namespace firstNamespace(KeyRange range) {
         List<Bytes> first = new ArrayList<>();
-        scan(range, (key, _) -> !first.add(key));
+        scan(range, (key, unused) -> !first.add(key));
         return first.isEmpty() ? null : Namespace.containing(first.getFirst());
     }
 

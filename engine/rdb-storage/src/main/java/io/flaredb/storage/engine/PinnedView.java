@@ -131,7 +131,7 @@ public final class PinnedView implements KvView, AutoCloseable {
 
             @Override
             public void scan(KeyRange range, Visitor visitor) {
-                var _ =
+                var unused =
                         range.isEmpty()
                                 || read(options -> {
                                     try (RangeCursor cursor =

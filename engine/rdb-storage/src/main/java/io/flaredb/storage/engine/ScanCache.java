@@ -53,7 +53,7 @@ final class ScanCache implements ExtensionReader {
             }
             position = gap.endExclusive();
         }
-        var _ = visitCached(position, KeyRangeSet.endOf(range), visitor);
+        var unused = visitCached(position, KeyRangeSet.endOf(range), visitor);
     }
 
     private boolean visitCached(Bytes start, Bytes end, Visitor visitor) {

@@ -313,7 +313,9 @@ public final class StorageBatch implements AutoCloseable {
         for (CasStep step : steps) {
             switch (step) {
                 case CasStep.Write write -> checkEntry(write.key(), write.value());
-                case CasStep.Delete _, CasStep.Remove _, CasStep.Check _ -> checkKey(step.key());
+                case CasStep.Delete unused -> checkKey(step.key());
+                case CasStep.Remove unused -> checkKey(step.key());
+                case CasStep.Check unused -> checkKey(step.key());
             }
         }
         return cas.evaluate(steps);

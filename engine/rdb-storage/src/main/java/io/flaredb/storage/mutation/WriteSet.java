@@ -76,6 +76,6 @@ public final class WriteSet {
     }
 
     private static void include(Map<ColumnFamily, KeyRangeSet> sets, RangeDeletion deletion) {
-        sets.computeIfAbsent(deletion.family(), _ -> new KeyRangeSet()).add(deletion.range());
+        sets.computeIfAbsent(deletion.family(), unused -> new KeyRangeSet()).add(deletion.range());
     }
 }

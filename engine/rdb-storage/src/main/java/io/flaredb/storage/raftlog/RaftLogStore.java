@@ -97,7 +97,7 @@ public final class RaftLogStore implements AutoCloseable {
 
     private volatile boolean closed; // written under both locks
     private volatile @Nullable DiskWriteException failure;
-    private volatile LongConsumer fsyncObserver = _ -> {};
+    private volatile LongConsumer fsyncObserver = unused -> {};
 
     private volatile long writeStartNanos; // 0 while no write is running
     private volatile long writtenSequence; // written under writeLock

@@ -110,7 +110,7 @@ class WriteBufferTest {
         List<BufferSnapshot> taken = new ArrayList<>();
         buffer =
                 new WriteBuffer(
-                        _ -> {
+                        unused -> {
                             buffer.add(List.of(deletion("b"), raw("c", "2")));
                             taken.add(buffer.snapshot());
                         },
@@ -228,7 +228,7 @@ class WriteBufferTest {
         int keysPerWriter = 50_000;
         try (ExecutorService writers = Executors.newFixedThreadPool(4)) {
             for (String writer : List.of("a", "b", "c", "d")) {
-                var _ =
+                var unused =
                         writers.submit(() -> {
                             for (int i = 0; i < keysPerWriter; i++) {
                                 buffer.add(List.of(withNumber(Bytes.utf8(writer + i), i)));

@@ -187,7 +187,7 @@ final class BufferedScanTest {
         assertThat(
                         KvReader.scan(
                                         cursor,
-                                        (_, _) -> null,
+                                        (unused, unused2) -> null,
                                         ColumnFamily.RAW,
                                         scan,
                                         KvReader::rawEntry)

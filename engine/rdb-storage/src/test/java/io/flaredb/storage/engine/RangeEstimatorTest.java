@@ -81,7 +81,7 @@ final class RangeEstimatorTest extends EngineFixture {
     @Test
     void discountsTheDeadDataOfALargeRangeThatASnapshotRetains() {
         load();
-        try (var _ = engine.pin()) {
+        try (var ignored = engine.pin()) {
             engine.replicas().flush();
             write(batch -> {
                 batch.deleteRange(KeyRange.ALL);

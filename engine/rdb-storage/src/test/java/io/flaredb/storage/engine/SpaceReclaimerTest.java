@@ -86,7 +86,7 @@ class SpaceReclaimerTest {
         reclaim();
         assertThat(sstFiles()).isEqualTo(waiting);
 
-        try (var _ = engine.pin()) {
+        try (var ignored = engine.pin()) {
             older.close();
             reclaim();
 
@@ -120,7 +120,7 @@ class SpaceReclaimerTest {
         reclaimer.compactAllData();
         apply(batch -> batch.putVersioned(key(0), noise(1), ExpiryChange.KEEP));
 
-        try (var _ = engine.pin()) {
+        try (var ignored = engine.pin()) {
             older.close();
             reclaim();
 
@@ -218,7 +218,7 @@ class SpaceReclaimerTest {
         try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 64)) {
             open(disk.path().resolve("data"));
             apply(batch -> batch.put(key(0), noise(10)));
-            try (var _ = engine.pin()) {
+            try (var ignored = engine.pin()) {
                 fill(KEYS);
                 disk.fillUpTo(10 << 20);
                 deleteAll(deletion);
@@ -240,7 +240,7 @@ class SpaceReclaimerTest {
         try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 64)) {
             open(disk.path().resolve("data"));
             fill(KEYS);
-            try (var _ = engine.pin()) {
+            try (var ignored = engine.pin()) {
                 disk.fillUpTo(10 << 20);
                 deleteAll("keys");
                 await().until(() -> engine.replicas().notWritableReason() != null);

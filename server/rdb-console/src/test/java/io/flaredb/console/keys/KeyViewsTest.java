@@ -127,7 +127,7 @@ class KeyViewsTest {
     void aSearchStopsAtItsLimitButKeepsALeaderWithItsFirstWaiter() throws InterruptedException {
         db.cas().put(utf8("a"), Bytes.EMPTY);
         db.cas().put(utf8("z"), Bytes.EMPTY);
-        try (var _ = db.recipes().election(utf8("e")).campaign(utf8("leader"))) {
+        try (var ignored = db.recipes().election(utf8("e")).campaign(utf8("leader"))) {
             db.recipes().async().election(utf8("e")).campaign(utf8("candidate"));
             await().atMost(DEADLINE).until(() -> db.cas().count(KeyRange.ALL) == 4);
 
@@ -176,7 +176,7 @@ class KeyViewsTest {
     void aFullFeedEndsAfterItsBufferedChanges() {
         var ranges = List.of(KeyRange.ALL);
         try (var feed = new ChangeFeed(ranges);
-                Watch watch = db.watches().watch(KeyRange.ALL, _ -> {})) {
+                Watch watch = db.watches().watch(KeyRange.ALL, unused -> {})) {
             for (int version = 0; version <= ChangeFeed.MAX_CHANGES; version++) {
                 feed.onEvent(new WatchEvent.Delete(utf8("k"), version, watch.cursor()));
             }
@@ -190,7 +190,7 @@ class KeyViewsTest {
     void aFeedEndsAfterTooManyBytesOfValues() {
         var ranges = List.of(KeyRange.ALL);
         try (var feed = new ChangeFeed(ranges);
-                Watch watch = db.watches().watch(KeyRange.ALL, _ -> {})) {
+                Watch watch = db.watches().watch(KeyRange.ALL, unused -> {})) {
             var put =
                     new WatchEvent.Put(
                             utf8("k"), 1, Bytes.wrap(new byte[3 << 20]), false, watch.cursor());

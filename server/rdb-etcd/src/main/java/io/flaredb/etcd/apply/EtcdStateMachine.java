@@ -120,7 +120,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 return result;
             } catch (EtcdException e) {
                 return retain(e.toResponse());
-            } catch (EntryAllowance.ExpensiveWriteException _) {
+            } catch (EntryAllowance.ExpensiveWriteException ignored) {
                 return retain(KeySpaceResponse.newBuilder().setIsExpensive(true).build());
             }
         }

@@ -53,7 +53,7 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
             KeySpaceResponse response = read(request);
             boolean hasValues = response.getDeferredCount() == 0;
             if (!hasValues) { // releases the hold
-                var _ =
+                var unused =
                         read(
                                 KeySpaceRequest.newBuilder()
                                         .setEntryPage(

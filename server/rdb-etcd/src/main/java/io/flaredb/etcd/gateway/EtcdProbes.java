@@ -35,7 +35,7 @@ record EtcdProbes(KeySpaceClient keySpace) {
             case "/livez" -> CompletableFuture.completedFuture(OK);
             case "/readyz" ->
                     keySpace.state(KeySpaceClient.AS_NODE)
-                            .handle((_, error) -> error == null ? OK : NOT_READY);
+                            .handle((unused, error) -> error == null ? OK : NOT_READY);
             default -> health(query);
         };
     }

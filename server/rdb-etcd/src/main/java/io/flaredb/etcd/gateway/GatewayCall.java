@@ -76,7 +76,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
 
     void start(ServerCallHandler<Q, R> handler, Metadata headers) {
         callService(() -> listener = handler.startCall(this, headers));
-        responder.ended().addListener(_ -> end(responder.ended().getNow()));
+        responder.ended().addListener(unused -> end(responder.ended().getNow()));
         onLoop(this::notifyReady);
     }
 
@@ -121,7 +121,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
     @Override
     public void sendMessage(R message) {
         try {
-            var _ = method.streamResponse(message); // serializes nothing yet
+            var unused = method.streamResponse(message); // serializes nothing yet
         } catch (StatusRuntimeException reset) { // see StreamReset
             onLoop(responder::abort);
             return;
@@ -133,7 +133,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
             if (!streamsResponses) {
                 unaryResponse = json; // the service counts it until the call ends, as for gRPC
             } else if (result == null) {
-                responder.sendPart(json).addListener(_ -> onSent(sizeBytes));
+                responder.sendPart(json).addListener(unused -> onSent(sizeBytes));
             }
         });
     }
@@ -155,7 +155,7 @@ final class GatewayCall<Q, R> extends ServerCall<Q, R> implements ResponseWriter
                             responder
                                     .sendPiece(piece)
                                     .addListener(write -> {
-                                        var _ =
+                                        var unused =
                                                 write.isSuccess()
                                                         ? sent.complete(true)
                                                         : sent.completeExceptionally(write.cause());

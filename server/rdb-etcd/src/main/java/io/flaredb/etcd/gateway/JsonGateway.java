@@ -119,7 +119,7 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
     private void probe(Exchange exchange, QueryStringDecoder target) {
         HttpResponder responder = exchange.responder();
         if (exchange.request().method().equals(HttpMethod.GET)) {
-            var _ =
+            var unused =
                     probes.get(target.rawPath(), target.parameters())
                             .thenAcceptAsync(reply -> reply(responder, reply), responder.loop());
         } else {

@@ -150,7 +150,7 @@ record ContenderQueue(RecipeCall call, ByteString name) {
                                     .setKey(last.getKvs(0).getKey())
                                     .setStartRevision(last.getHeader().getRevision() + 1)
                                     .addFilters(FilterType.NOPUT))) {
-                var _ = deletion.next();
+                var unused = deletion.next();
             }
         }
     }
@@ -158,7 +158,7 @@ record ContenderQueue(RecipeCall call, ByteString name) {
     /** Tries to delete a contender's key. */
     void abandon(Contender contender) {
         try {
-            var _ = leave(call, contender.key(), contender.createRevision());
+            var unused = leave(call, contender.key(), contender.createRevision());
         } catch (EtcdException e) {
             LOG.debug("the key of an abandoned wait remains until its lease ends", e);
         }

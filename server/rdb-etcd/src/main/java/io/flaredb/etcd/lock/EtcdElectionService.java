@@ -67,7 +67,7 @@ public final class EtcdElectionService implements BindableService {
                         .build();
         if (!own.hasValue()) {
             try {
-                var _ = setValue(leader, request.getValue(), call);
+                var unused = setValue(leader, request.getValue(), call);
             } catch (EtcdException e) {
                 queue.abandon(own);
                 throw e;

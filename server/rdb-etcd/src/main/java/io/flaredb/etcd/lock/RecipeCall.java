@@ -167,7 +167,7 @@ final class RecipeCall {
     }
 
     private void await(CompletableFuture<?> future) {
-        var _ = future.whenComplete((_, _) -> wake());
+        var unused = future.whenComplete((unused2, unused3) -> wake());
         awaitUntil(future::isDone);
     }
 

@@ -64,7 +64,7 @@ public final class SnapshotFileSource implements ImportSource {
         for (Iterator<KeyValue> keys = snapshot.keys(); keys.hasNext(); count++) {
             KeyValue entry = keys.next();
             KeySpaceLayout.checkKeyLength(entry.getKey());
-            var _ = EtcdImporter.checkedSizeOf(entry);
+            var unused = EtcdImporter.checkedSizeOf(entry);
         }
         return new Extent(snapshot.revision(), count);
     }

@@ -86,7 +86,7 @@ public final class MvccReader {
 
     /** Lets an exhausted meter throw before the next read, which may be large. */
     void checkLimit() {
-        if (storage instanceof MeteredReader(_, var costBytes)) {
+        if (storage instanceof MeteredReader(var unused, var costBytes)) {
             costBytes.accept(0);
         }
     }
@@ -205,7 +205,7 @@ public final class MvccReader {
             Predicate<KeyVersion> visitor) {
         if (rangeEnd.isEmpty()) {
             KeyVersion found = get(key, before);
-            var _ = found == null || visitor.test(found);
+            var unused = found == null || visitor.test(found);
             return;
         }
         scanRange(KeySpaceLayout.rangeOf(key, rangeEnd), false, before, visitor);
@@ -301,7 +301,7 @@ public final class MvccReader {
 
         storage.scan(
                 new KeyRange(layout.change(from), layout.change(before)),
-                (_, stored) -> visitor.test(parse(KeyChange.parser(), stored)));
+                (unused, stored) -> visitor.test(parse(KeyChange.parser(), stored)));
     }
 
     /** Returns false if a part of the pending revision lies between two positions. */
@@ -316,7 +316,7 @@ public final class MvccReader {
                 new KeyRange(
                         layout.change(ChangePosition.startOf(revision)),
                         layout.change(ChangePosition.after(revision))),
-                (_, last) -> {
+                (unused, last) -> {
                     count[0] = parse(KeyChange.parser(), last).getOrdinal() + 1;
                     return false;
                 });
@@ -379,7 +379,7 @@ public final class MvccReader {
     public void scanAttachedKeys(long lease, ByteString from, Predicate<ByteString> visitor) {
         storage.scan(
                 layout.attachments(lease, from),
-                (key, _) -> visitor.test(layout.keyOfAttachment(key)));
+                (key, unused) -> visitor.test(layout.keyOfAttachment(key)));
     }
 
     /** Decodes the entry {@link KeySpaceLayout#state}. */

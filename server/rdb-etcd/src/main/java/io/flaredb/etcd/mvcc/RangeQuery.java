@@ -115,7 +115,7 @@ public final class RangeQuery {
                     }
                     hasStoppedEarly = matches == limit();
                     if (!hasStoppedEarly) {
-                        var _ = kept.size() == matches && tryKeep(each);
+                        var unused = kept.size() == matches && tryKeep(each);
                         measure(each);
                     }
                     return !hasStoppedEarly;

@@ -71,7 +71,7 @@ public final class TxnRunner {
     /** Returns a runner for a replay, or for a plan without writes, on a snapshot. */
     public static TxnRunner reading(MvccReader reader, KeyCounts.Counter counter, long revision) {
         return new TxnRunner(
-                reader, ResponseEntries.ofRead(reader, counter), null, revision, _ -> {});
+                reader, ResponseEntries.ofRead(reader, counter), null, revision, unused -> {});
     }
 
     /**
@@ -218,7 +218,7 @@ public final class TxnRunner {
         if (!omitsResponse) {
             try {
                 return entries.read(request, position, operations);
-            } catch (ResponseOmittedException _) {
+            } catch (ResponseOmittedException ignored) {
                 omitsResponse = true;
             } catch (BlockedException e) {
                 if (writer == null) {

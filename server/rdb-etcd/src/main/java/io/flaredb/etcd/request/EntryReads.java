@@ -35,7 +35,7 @@ import java.util.concurrent.ThreadLocalRandom;
 record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storage) {
     ExtensionOperation range(Permissions permissions, RangeRequest range) {
         KeySpaceReads.Query query =
-                (reader, state, _, _) -> {
+                (reader, state, unused, unused2) -> {
                     if (range.getRevision() > 0) {
                         TxnPlan.checkRevision(
                                 range.getRevision(),
@@ -59,7 +59,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         return holdingRead(
                 permissions,
                 request.getReplayRevision(),
-                (reader, state, _, _) -> {
+                (reader, state, unused, unused2) -> {
                     boolean isReplay = request.getReplayRevision() != 0;
                     if (request.getReplayRevision() == state.getWriteRevision() - 1) {
                         KeySpaceReads.checkNoPendingWrite(state);
@@ -123,7 +123,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         }
         return reads.snapshotRead(
                 permissions,
-                (reader, state, _, responseBytes) -> {
+                (reader, state, unused, responseBytes) -> {
                     HistoryHold hold = request.getHold();
                     if (list.getCount() <= 0) {
                         HistoryHolds.of(storage).release(hold.getId());

@@ -55,7 +55,7 @@ final class EtcdValidator {
         checkOperations(txn, EtcdRequestLimits.MAX.txnOperations());
         for (List<RequestOp> branch : List.of(txn.getSuccessList(), txn.getFailureList())) {
             if (branch.size() > 1 || (branch.size() == 1 && branch.getFirst().hasRequestTxn())) {
-                var _ = checkOverlaps(branch);
+                var unused = checkOverlaps(branch);
             }
         }
     }

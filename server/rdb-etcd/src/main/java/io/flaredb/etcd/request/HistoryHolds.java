@@ -31,7 +31,7 @@ final class HistoryHolds {
     private HistoryHolds() {}
 
     static HistoryHolds of(ExtensionStorage storage) {
-        return BY_STORE.computeIfAbsent(storage, _ -> new HistoryHolds());
+        return BY_STORE.computeIfAbsent(storage, unused -> new HistoryHolds());
     }
 
     void hold(long id, Namespace namespace, long revision) {

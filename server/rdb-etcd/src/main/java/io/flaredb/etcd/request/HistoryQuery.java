@@ -57,10 +57,10 @@ final class HistoryQuery {
                 Permissions.ADMIN,
                 this::awaitWrite,
                 null,
-                (region, _) -> {
+                (region, unused) -> {
                     long index = appliedIndex(region); // the snapshot must not be older
                     return reads.runOnSnapshot(
-                            (reader, state, _, _) ->
+                            (reader, state, unused2, unused3) ->
                                     KeySpaceResponse.newBuilder()
                                             .setHistory(read(reader, state, index)),
                             region,
@@ -89,7 +89,8 @@ final class HistoryQuery {
             written.complete(true);
         }
         return written.completeOnTimeout(false, MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS)
-                .whenComplete((_, _) -> region.stateMachine().removeExpiryObserver(observer));
+                .whenComplete(
+                        (unused, unused2) -> region.stateMachine().removeExpiryObserver(observer));
     }
 
     private HistoryPage.Builder read(MvccReader reader, KeySpaceState state, long appliedIndex) {

@@ -80,7 +80,7 @@ final class ImportOperations {
                 ExtensionOperation.Permissions.ADMIN,
                 null,
                 null,
-                (_, _) ->
+                (unused, unused2) ->
                         engine.extensions()
                                 .atSnapshot(snapshot ->
                                         read(new MvccReader(snapshot, layout), request)

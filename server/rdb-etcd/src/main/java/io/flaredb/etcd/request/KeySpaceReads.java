@@ -91,7 +91,7 @@ final class KeySpaceReads {
     ExtensionOperation state() {
         return pointRead(
                 Permissions.NONE,
-                (_, state, _, _) -> KeySpaceResponse.newBuilder().setState(state));
+                (unused, state, unused2, unused3) -> KeySpaceResponse.newBuilder().setState(state));
     }
 
     static void checkNoPendingWrite(KeySpaceState state) {
@@ -139,7 +139,7 @@ final class KeySpaceReads {
                     new MvccReader(new MemoryReader(engine.extensions()), layout)
                             .head(ByteStrings.toProto(operation.range().startInclusive()));
             return head != null && head.getLease() == lease;
-        } catch (MemoryMiss _) {
+        } catch (MemoryMiss ignored) {
             return false;
         }
     }
@@ -178,7 +178,7 @@ final class KeySpaceReads {
         int limit = Math.min(request.getLimit(), MAX_LEASE_PAGE);
         return snapshotRead(
                 Permissions.NONE,
-                (reader, state, region, _) -> {
+                (reader, state, region, unused) -> {
                     var page = LeasePage.newBuilder();
                     long first = request.getFromId();
                     LeaseRecord selected = reader.liveLease(first);
@@ -237,7 +237,7 @@ final class KeySpaceReads {
         record Listed(long id, long deadlineMillis) {}
         return snapshotRead(
                 Permissions.NONE,
-                (reader, _, _, responseBytes) -> {
+                (reader, unused, unused2, responseBytes) -> {
                     List<Listed> leases = new ArrayList<>();
                     reader.forEachLease((lease, id) -> {
                         if (isAccessible(lease)) {
@@ -282,7 +282,7 @@ final class KeySpaceReads {
                 region -> {
                     try {
                         return run(query, new MemoryReader(storage), region, ReadProgress.IGNORED);
-                    } catch (MemoryMiss _) {
+                    } catch (MemoryMiss ignored) {
                         return null;
                     }
                 },
@@ -294,7 +294,7 @@ final class KeySpaceReads {
                                 == stateOf(storage, region).getCompactRevision()) {
                             return response;
                         }
-                    } catch (DataCorruptionException _) {
+                    } catch (DataCorruptionException ignored) {
                         // The snapshot shows whether a record is really missing.
                     }
                     return runOnSnapshot(query, region, progress);
@@ -328,14 +328,14 @@ final class KeySpaceReads {
                                     .metered(progress::advance),
                             state,
                             region,
-                            size.andThen(_ -> reserve(reservation, size.usedBytes())));
+                            size.andThen(unused -> reserve(reservation, size.usedBytes())));
             if (response.getRevision() == 0) {
                 response.setRevision(state.getRevision());
             }
             return response.build().toByteString();
         } catch (EtcdException e) {
             return e.toResponse().toByteString();
-        } catch (BlockedException _) {
+        } catch (BlockedException ignored) {
             throw pendingWriteError();
         }
     }

@@ -35,7 +35,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation status() {
         return reads.snapshotRead(
                 Permissions.NONE,
-                (reader, state, region, _) -> {
+                (reader, state, region, unused) -> {
                     long sizeBytes = sizeOf(reader);
                     GroupState group = region.state();
                     RaftPeer leader = group.leader();
@@ -79,7 +79,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation alarms() {
         return reads.snapshotRead(
                 Permissions.NONE,
-                (_, state, region, _) ->
+                (unused, state, region, unused2) ->
                         KeySpaceResponse.newBuilder().setAlarm(alarmsOf(state, region)));
     }
 
@@ -107,7 +107,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
     ExtensionOperation hash(HashPage page) {
         return reads.snapshotRead(
                 Permissions.ADMIN,
-                (reader, state, _, _) -> {
+                (reader, state, unused, unused2) -> {
                     long revision =
                             page.getRevision() > 0 ? page.getRevision() : state.getRevision();
                     boolean isFirst = page.getStartKey().isEmpty();

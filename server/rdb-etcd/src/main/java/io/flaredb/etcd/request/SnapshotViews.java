@@ -76,7 +76,7 @@ final class SnapshotViews {
                         return response.build().toByteString();
                     } catch (EtcdException e) {
                         return e.toResponse().toByteString();
-                    } catch (PinnedView.ReleasedException _) {
+                    } catch (PinnedView.ReleasedException ignored) {
                         return viewLost().toResponse().toByteString();
                     }
                 });

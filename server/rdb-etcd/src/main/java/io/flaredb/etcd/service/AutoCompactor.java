@@ -40,14 +40,14 @@ public final class AutoCompactor implements AutoCloseable {
         if (closed) {
             return;
         }
-        var _ =
+        var unused =
                 Futures.started(() -> keySpace.state(KeySpaceClient.AS_NODE))
                         .thenCompose(state ->
                                 state.getRevision() > Math.max(1, state.getCompactRevision())
                                         ? keySpace.execute(request, KeySpaceClient.AS_NODE)
                                         : CompletableFuture.completedFuture(
                                                 KeySpaceResponse.getDefaultInstance()))
-                        .whenComplete((_, error) -> {
+                        .whenComplete((unused2, error) -> {
                             if (error != null) {
                                 LOG.debug(
                                         "the automatic compaction of the {} failed",

@@ -32,7 +32,7 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget, EtcdRequ
     }
 
     public <Q extends MessageLite, R> ServerCallHandler<Q, R> unary(UnaryMethod<Q, R> method) {
-        return bind(method, _ -> (response, call) -> call.respond(response));
+        return bind(method, unused -> (response, call) -> call.respond(response));
     }
 
     /** Binds a method whose response may be larger than the heap. */

@@ -56,7 +56,7 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
             caller =
                     access.identifyCall(call.getAttributes(), authorization)
                             .from(anonymous.address());
-            var _ = access.privilegesOf(caller);
+            var unused = access.privilegesOf(caller);
         } catch (StatusException e) {
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
                     && AccessRule.of(method) != AccessRule.PUBLIC) {
@@ -75,7 +75,7 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
     public @Nullable CallerIdentity identify(Attributes transport, Metadata headers) {
         try {
             CallerIdentity caller = access.identifyCall(transport, authorizationIn(headers));
-            var _ = access.privilegesOf(caller);
+            var unused = access.privilegesOf(caller);
             return caller;
         } catch (StatusException e) {
             return null; // the call reports the reason

@@ -66,7 +66,7 @@ public final class EtcdClusterService implements BindableService {
                 .services()
                 .refresh()
                 .orTimeout(KeySpaceClient.REFRESH_MILLIS, TimeUnit.MILLISECONDS)
-                .handle((_, _) -> store.node().services().offersOf(serviceName))
+                .handle((unused, unused2) -> store.node().services().offersOf(serviceName))
                 .thenCombine(keySpace.currentHeader(), this::responseOf);
     }
 

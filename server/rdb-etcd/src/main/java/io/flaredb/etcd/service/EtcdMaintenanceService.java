@@ -54,7 +54,7 @@ public final class EtcdMaintenanceService implements BindableService {
                                 ServerCalls.asyncServerStreamingCall(snapshots))
                         .addMethod(
                                 MaintenanceGrpc.getDefragmentMethod(),
-                                binder.unary((_, _) ->
+                                binder.unary((unused, unused2) ->
                                         CompletableFuture.completedFuture(
                                                 DefragmentResponse.getDefaultInstance()))),
                 Map.of(

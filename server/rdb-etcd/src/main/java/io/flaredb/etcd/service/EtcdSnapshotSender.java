@@ -108,7 +108,7 @@ public final class EtcdSnapshotSender
                 } finally {
                     files.release();
                 }
-            } catch (InterruptedException | ClosedByInterruptException _) {
+            } catch (InterruptedException | ClosedByInterruptException ignored) {
                 result = Status.CANCELLED;
             } catch (StatusRuntimeException e) {
                 result = e.getStatus();

@@ -109,7 +109,7 @@ public final class KeySpaceClient {
                         refreshWith(() -> readReplica(STATE, REFRESH)),
                         refreshWith(() -> execute(STATE, REFRESH)))
                 .orTimeout(REFRESH_MILLIS, TimeUnit.MILLISECONDS)
-                .handle((_, _) -> header(refreshedRevision.get()));
+                .handle((unused, unused2) -> header(refreshedRevision.get()));
     }
 
     private CompletableFuture<?> refreshWith(Supplier<CompletableFuture<KeySpaceResponse>> read) {
@@ -172,7 +172,8 @@ public final class KeySpaceClient {
         RegionPeer replica;
         try {
             replica = node.regionOf(namespace.prefix());
-        } catch (RegionException | IllegalStateException _) { // the latter before the store joins
+        } catch (RegionException
+                | IllegalStateException ignored) { // the latter before the store joins
             return send(read, context);
         }
         RegionContext target =
@@ -194,7 +195,7 @@ public final class KeySpaceClient {
         return send(
                         write.toBuilder().setReplayRevision(revision).build(),
                         LongRequestContext.of(context))
-                .exceptionally(_ -> {
+                .exceptionally(unused -> {
                     throw EtcdError.TIMED_OUT.exception();
                 });
     }
@@ -266,7 +267,7 @@ public final class KeySpaceClient {
             context = LongRequestContext.of(context);
             state(REFRESH)
                     .thenRun(this::start)
-                    .exceptionally(_ -> {
+                    .exceptionally(unused -> {
                         outcome.completeExceptionally(error);
                         return null;
                     });

@@ -154,7 +154,7 @@ public final class KvResponse<R extends Message> {
             THREADS.execute(() -> {
                 try {
                     writer.finish(writeTo(writer, chunkBytes));
-                } catch (RejectedExecutionException _) {
+                } catch (RejectedExecutionException ignored) {
                     // The server has stopped and closed the connection.
                 }
             });
@@ -205,9 +205,9 @@ public final class KvResponse<R extends Message> {
             try {
                 Uninterruptibles.getUninterruptibly(chunk, STALL_MILLIS, TimeUnit.MILLISECONDS);
                 return;
-            } catch (TimeoutException _) {
+            } catch (TimeoutException ignored) {
                 lists.forEach(EntryStream::yieldMemory);
-            } catch (ExecutionException _) {
+            } catch (ExecutionException ignored) {
                 break;
             }
         }
@@ -253,8 +253,8 @@ public final class KvResponse<R extends Message> {
 
     private static int listFieldOf(Message response) {
         return switch (response) {
-            case PutResponse _ -> PutResponse.PREV_KV_FIELD_NUMBER;
-            case DeleteRangeResponse _ -> DeleteRangeResponse.PREV_KVS_FIELD_NUMBER;
+            case PutResponse unused -> PutResponse.PREV_KV_FIELD_NUMBER;
+            case DeleteRangeResponse unused -> DeleteRangeResponse.PREV_KVS_FIELD_NUMBER;
             default -> RangeResponse.KVS_FIELD_NUMBER;
         };
     }
@@ -262,7 +262,7 @@ public final class KvResponse<R extends Message> {
     /** If the request fails, the hold expires. */
     private void release() {
         lists.forEach(EntryStream::close);
-        var _ =
+        var unused =
                 keySpace.execute(
                         KeySpaceRequest.newBuilder()
                                 .setEntryPage(EntryPageRequest.newBuilder().setHold(hold))

@@ -27,7 +27,7 @@ final class PageMemory {
     /** Blocks until it is the caller's turn. A page that exceeds a user's share takes all of it. */
     Permit acquire(CallerIdentity caller, long sizeBytes) {
         Semaphore share =
-                byUser.computeIfAbsent(caller.userName(), _ -> new Semaphore(userBytes, true));
+                byUser.computeIfAbsent(caller.userName(), unused -> new Semaphore(userBytes, true));
         int permits = Math.clamp(sizeBytes, 1, userBytes);
         share.acquireUninterruptibly(permits);
         total.acquireUninterruptibly(permits);

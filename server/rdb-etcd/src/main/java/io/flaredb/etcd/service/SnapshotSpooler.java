@@ -40,7 +40,8 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
 
     /** Throws unless the caller may read all keys. */
     void authorize(RequestContext caller) throws InterruptedException {
-        var _ = await(send(localReplica, SnapshotStep.newBuilder().setAuthorize(true), caller));
+        var unused =
+                await(send(localReplica, SnapshotStep.newBuilder().setAuthorize(true), caller));
     }
 
     /** Writes the database without its hash, and returns its revision. */
@@ -89,7 +90,7 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
             writer.finish(view.getRevision());
             return view.getRevision();
         } finally {
-            var _ = send(route, close, KeySpaceClient.AS_NODE);
+            var unused = send(route, close, KeySpaceClient.AS_NODE);
         }
     }
 

@@ -96,9 +96,9 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         if (isLeaderless()) {
             needingLeader.closeOpen();
         }
-        var _ =
+        var unused =
                 keySpace.state(PROBE)
-                        .whenComplete((_, error) -> {
+                        .whenComplete((unused2, error) -> {
                             // Overload is no outage, and reconnecting clients would add to it.
                             if (error == null
                                     || Status.fromThrowable(error).getCode()

@@ -202,7 +202,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
                             items,
                             EventSlice.nextOf(page),
                             items.stream().mapToLong(EventSlice::memoryOfItem).sum()),
-                    _ -> true);
+                    unused -> true);
             return;
         }
         read.fail();

@@ -95,7 +95,7 @@ final class EventBuffer {
     }
 
     void clear() {
-        var _ = takeAll();
+        var unused = takeAll();
         encoded = new ArrayList<>();
         encodedBytes = 0;
     }

@@ -88,7 +88,7 @@ final class HistoryClient {
 
     private <T> void read(
             Supplier<CompletableFuture<T>> read, Consumer<T> onResult, Runnable onFailure) {
-        var _ =
+        var unused =
                 Futures.started(read)
                         .whenComplete((result, error) -> {
                             if (error == null) {

@@ -172,7 +172,7 @@ class EtcdStateMachineTest {
         }
 
         List<Bytes> stored = new ArrayList<>();
-        engine.extensions().scan(KeyRange.ALL, (key, _) -> stored.add(key));
+        engine.extensions().scan(KeyRange.ALL, (key, unused) -> stored.add(key));
         assertThat(stored)
                 .hasSize(1 + 2 * read(state().getRevision()).size()); // a head and a change each
     }
@@ -317,7 +317,9 @@ class EtcdStateMachineTest {
 
     private ExtensionOperation.Update preparePut(String key) {
         ByteString payload = request().setPut(put(key, "")).build().toByteString();
-        var call = new ExtensionCall(LAYOUT.namespace(), payload, "", true, _ -> true, _ -> {});
+        var call =
+                new ExtensionCall(
+                        LAYOUT.namespace(), payload, "", true, unused -> true, unused -> {});
         return (ExtensionOperation.Update) new EtcdStoreExtension().prepare(engine, call);
     }
 
@@ -339,7 +341,7 @@ class EtcdStateMachineTest {
                 }
                 long revision = Math.max(1, state().getRevision() - random.nextInt(4));
                 assertRange(expected.get((int) revision), revision, randomKey(random));
-            } catch (BlockedException _) {
+            } catch (BlockedException ignored) {
                 // The request had no effect.
             }
         }
@@ -362,7 +364,7 @@ class EtcdStateMachineTest {
             case 0 -> {
                 String end = Character.toString(key.charAt(0) + 6);
                 startWrite(delete(key, end));
-                return keys.subMap(key, end).keySet().removeIf(_ -> true);
+                return keys.subMap(key, end).keySet().removeIf(unused -> true);
             }
             case 1 -> {
                 applyEntry(request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
@@ -702,7 +704,7 @@ class EtcdStateMachineTest {
                         engine.replicas(),
                         REGION,
                         new RegionBounds(1, KeyRange.ALL),
-                        (state, _) -> committed.add(state.appliedIndex()));
+                        (state, unused) -> committed.add(state.appliedIndex()));
         var deletion = new RaftCommand.Write(commandOf(request().setDeleteRange(delete("k", "l"))));
 
         machine.apply(

@@ -204,7 +204,7 @@ class JsonGatewayTest {
         try (EtcdServer server = space.serve(new GatewayLimits(20_000, 15_000, LONG, LONG))) {
             HostAndPort address = server.address();
             await().until(() -> { // on a slow machine, the first body counts as stalled
-                try (Socket _ = awaitContinue(address, padded.length())) {
+                try (Socket ignored = awaitContinue(address, padded.length())) {
                     return post(address, "/v3/kv/range", padded).statusCode() == 429;
                 }
             });
@@ -230,7 +230,7 @@ class JsonGatewayTest {
         post("/v3/lock/lock", "{\"name\":\"bA==\",\"lease\":21}");
         String body = "{\"name\":\"bA==\",\"lease\":22}";
 
-        try (Socket _ =
+        try (Socket ignored =
                 send(
                         space.address(),
                         head(body.length()).replace("kv/range", "lock/lock") + body)) {
@@ -250,7 +250,7 @@ class JsonGatewayTest {
         String body = "{\"key\":\"YmlnLw==\",\"range_end\":\"YmlnMA==\"}";
         budget.reserve(reservedBytes);
         try {
-            try (Socket _ = send(space.address(), head(body.length()) + body)) {
+            try (Socket ignored = send(space.address(), head(body.length()) + body)) {
                 await().until(() -> !budget.hasCapacity());
             }
             await().until(budget::hasCapacity);

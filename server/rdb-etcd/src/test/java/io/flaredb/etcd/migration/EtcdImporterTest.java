@@ -55,7 +55,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Imports one FlareDB key space into another. */
 class EtcdImporterTest {
-    private static final EtcdImporter.Progress SILENT = (_, _, _) -> {};
+    private static final EtcdImporter.Progress SILENT = (unused, unused2, unused3) -> {};
 
     @TempDir Path root;
     private TestKeySpace source;
@@ -86,7 +86,7 @@ class EtcdImporterTest {
         for (int i = 0; i < 40; i++) {
             shared.addSuccess(RequestOp.newBuilder().setRequestPut(put("a" + i, "v" + i)));
         }
-        var _ = source.kv().txn(shared.build());
+        var unused = source.kv().txn(shared.build());
         for (int i = 0; i < 12; i++) { // exceeds a response after the pages have grown
             write(source, put("b" + i, "x".repeat(1_500_000)));
         }
@@ -94,7 +94,8 @@ class EtcdImporterTest {
         long revision = source.kv().deleteRange(delete("a2", "").build()).getHeader().getRevision();
         List<KeyValue> expected = all(source).getKvsList();
 
-        EtcdImporter.Summary summary = run((_, _, _) -> write(source, put("a3", "later")));
+        EtcdImporter.Summary summary =
+                run((unused2, unused3, unused4) -> write(source, put("a3", "later")));
 
         assertThat(summary)
                 .isEqualTo(new EtcdImporter.Summary(revision, 51, summary.dataBytes(), 2, 0));
@@ -111,7 +112,7 @@ class EtcdImporterTest {
         assertThat(write(target, put("a4", "new"))).isEqualTo(revision + 1);
         assertThat(entries(target.kv().range(get("a4").setRevision(revision).build()).getKvsList()))
                 .containsExactly("a4=v4");
-        var _ = target.leases().leaseRevoke(LeaseRevokeRequest.newBuilder().setID(7).build());
+        var unused2 = target.leases().leaseRevoke(LeaseRevokeRequest.newBuilder().setID(7).build());
         assertThat(target.kv().range(get("a1").build()).getCount()).isZero();
         assertThatThrownBy(() -> run(SILENT)).hasMessageContaining("holds data");
         assertThat(all(target).getCount()).isEqualTo(50);
@@ -123,14 +124,14 @@ class EtcdImporterTest {
         write(source, put("kept", ""));
 
         assertThatThrownBy(() ->
-                        run((_, keys, _) -> {
+                        run((unused, keys, unused2) -> {
                             if (keys > 0) {
                                 long later =
                                         source.kv()
                                                 .deleteRange(delete("gone", "").build())
                                                 .getHeader()
                                                 .getRevision();
-                                var _ =
+                                var unused3 =
                                         source.kv()
                                                 .compact(
                                                         CompactionRequest.newBuilder()
@@ -178,7 +179,7 @@ class EtcdImporterTest {
     void aWatchCanStartOnlyAfterTheImportedRevision() {
         write(source, put("a", "1"));
         write(source, put("b", "1"));
-        var _ = source.kv().deleteRange(delete("b", "").build());
+        var unused = source.kv().deleteRange(delete("b", "").build());
         long revision = run(SILENT).revision();
         write(target, put("a", "2"));
 
@@ -196,7 +197,7 @@ class EtcdImporterTest {
         grant(7, 2);
         write(source, put("leased", "").setLease(7));
 
-        run((pass, _, _) -> {
+        run((pass, unused, unused2) -> {
             if (pass == EtcdImporter.Pass.VERIFY) {
                 await().until(() -> all(source).getCount() == 0);
             }
@@ -277,7 +278,7 @@ class EtcdImporterTest {
     }
 
     private void grant(long id, long ttl) {
-        var _ =
+        var unused =
                 source.leases()
                         .leaseGrant(LeaseGrantRequest.newBuilder().setID(id).setTTL(ttl).build());
     }

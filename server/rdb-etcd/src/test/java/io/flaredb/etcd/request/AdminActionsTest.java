@@ -58,7 +58,7 @@ class AdminActionsTest {
                         ByteString.EMPTY,
                         "root",
                         true,
-                        _ -> true,
-                        _ -> {}));
+                        unused -> true,
+                        unused -> {}));
     }
 }

@@ -98,7 +98,7 @@ class EtcdSettingsTest {
                         StoreOptions.defaults()
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                                 .withInitialRegions(new InitialRegions(1, List.of())),
-                        _ -> {});
+                        unused -> {});
         opened.addAll(List.of(leader, db, forwarding));
     }
 
@@ -189,7 +189,7 @@ class EtcdSettingsTest {
         assertThat(check.warning(node.engine(), region, namespace))
                 .contains("\"history\" has a history of 2 revisions");
 
-        var _ =
+        var unused =
                 serve(
                         "history",
                         EtcdRequestLimits.DEFAULT,
@@ -200,7 +200,7 @@ class EtcdSettingsTest {
                                 .warning(node.engine(), region, namespace))
                 .isNotNull();
 
-        var _ =
+        var unused2 =
                 serve(
                         "history",
                         EtcdRequestLimits.DEFAULT,

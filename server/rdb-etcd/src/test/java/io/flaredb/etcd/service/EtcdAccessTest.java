@@ -139,7 +139,7 @@ class EtcdAccessTest {
                                 .withEnvironment(newEnvironment())
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                                 .withInitialRegions(new InitialRegions(1, List.of())),
-                        _ -> {});
+                        unused -> {});
         forwarding = EtcdServer.start(forwardingStore, EtcdServer.DEFAULT_NAME, anyPort);
     }
 

@@ -128,7 +128,8 @@ class EtcdSnapshotTest {
     @Test
     void readsTheLocalReplicaWithoutALeader() throws Exception {
         assertHolds(
-                spool((_, _) -> CompletableFuture.failedFuture(EtcdError.NO_LEADER.exception())),
+                spool((unused, unused2) ->
+                        CompletableFuture.failedFuture(EtcdError.NO_LEADER.exception())),
                 all());
     }
 
@@ -190,7 +191,8 @@ class EtcdSnapshotTest {
     private Path spool(SnapshotSpooler.Route leader) throws Exception {
         Path path = Files.createTempFile(directory, null, null);
         try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
-            var _ = new SnapshotSpooler(leader, client::readReplica, _ -> {}).writeTo(file);
+            var unused =
+                    new SnapshotSpooler(leader, client::readReplica, unused2 -> {}).writeTo(file);
         }
         return Files.write(
                 path,

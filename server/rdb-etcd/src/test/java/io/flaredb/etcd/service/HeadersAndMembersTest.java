@@ -64,7 +64,8 @@ class HeadersAndMembersTest {
     void restartingNodeRemainsAMemberUntilItHasStartedWithoutThePort() {
         try (TestKeySpace space = new TestKeySpace(directory.resolve("first"))) {
             try (StoreServer store = startSecondStore(space);
-                    EtcdServer _ = EtcdServer.start(store, EtcdServer.DEFAULT_NAME, ANY_PORT)) {
+                    EtcdServer ignored =
+                            EtcdServer.start(store, EtcdServer.DEFAULT_NAME, ANY_PORT)) {
                 await().until(() -> membersAt(space.address()).getMembersCount() == 2);
             }
             try (StoreServer store = startSecondStore(space)) {
@@ -90,7 +91,7 @@ class HeadersAndMembersTest {
                 StoreOptions.defaults()
                         .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                         .withInitialRegions(new InitialRegions(1, List.of())),
-                _ -> {});
+                unused -> {});
     }
 
     private static MemberListResponse membersAt(HostAndPort address) {

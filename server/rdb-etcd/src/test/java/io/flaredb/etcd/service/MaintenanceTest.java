@@ -123,7 +123,7 @@ class MaintenanceTest {
                                 StoreOptions.defaults()
                                         .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                                         .withInitialRegions(new InitialRegions(1, List.of())),
-                                _ -> {});
+                                unused -> {});
                 EtcdServer other = EtcdServer.start(store, "other", anyPort);
                 EtcdServer second =
                         EtcdServer.start(

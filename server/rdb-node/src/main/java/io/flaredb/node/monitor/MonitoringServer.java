@@ -60,10 +60,11 @@ public final class MonitoringServer implements AutoCloseable {
                 new HashMap<>(console == null ? Map.of() : console.routes());
         routes.put(
                 "/livez",
-                HttpRoute.get(_ -> CompletableFuture.completedFuture(HttpReply.text(200, "ok"))));
+                HttpRoute.get(
+                        unused -> CompletableFuture.completedFuture(HttpReply.text(200, "ok"))));
         routes.put(
                 "/readyz",
-                HttpRoute.get(_ -> CompletableFuture.completedFuture(readiness.reply())));
+                HttpRoute.get(unused -> CompletableFuture.completedFuture(readiness.reply())));
         routes.put("/metrics", HttpRoute.get(this::scrape));
         return routes;
     }
@@ -71,7 +72,7 @@ public final class MonitoringServer implements AutoCloseable {
     /** Serves the metrics to any node or user. Without TLS, every caller is accepted. */
     private CompletableFuture<HttpReply> scrape(HttpCall call) {
         try {
-            var _ = call.authenticate(environment.accessControl());
+            var unused = call.authenticate(environment.accessControl());
         } catch (StatusException e) {
             return CompletableFuture.completedFuture(HttpReply.unauthenticated(e.getStatus()));
         }

@@ -52,7 +52,7 @@ public record DedicatedCertificateCheck(
         try {
             ca.verify(trusted.getPublicKey());
             return true;
-        } catch (GeneralSecurityException _) {
+        } catch (GeneralSecurityException ignored) {
             return ca.getPublicKey().equals(trusted.getPublicKey());
         }
     }

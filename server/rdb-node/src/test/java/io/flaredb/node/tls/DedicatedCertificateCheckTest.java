@@ -18,7 +18,7 @@ class DedicatedCertificateCheckTest {
         TestCertificates certificates = new TestCertificates(directory);
         TlsFiles cluster = certificates.node().load();
         var etcd = new TestCertificates(directory.resolve("etcd")).server("etcd");
-        var _ =
+        var unused =
                 new DedicatedCertificateCheck(etcd.ca(), etcd.cert(), cluster)
                         .load(etcd.key(), InstantSource.system());
 

@@ -395,7 +395,7 @@ public final class PlacementDriver implements AutoCloseable {
      * #storeHeartbeat}: it succeeds even if the disk is stalled or failing.
      */
     public void markStoreUp(StoreHeartbeatRequest request) {
-        var _ =
+        var unused =
                 storeEvents.handleHeartbeat(
                         request.getStoreId(),
                         request.getIncarnation(),

@@ -124,7 +124,7 @@ final class RegionStatsCache {
     void merge(long sourceId, long targetId) {
         LeaderReport source = byRegion.remove(sourceId);
         if (source != null) {
-            byRegion.computeIfPresent(targetId, (_, target) -> target.plus(source.size()));
+            byRegion.computeIfPresent(targetId, (unused, target) -> target.plus(source.size()));
         }
     }
 

@@ -91,8 +91,8 @@ public final class StepCoordinator {
                         heartbeats, stability, mergeTimer, regionSettings, clock::nanoTime);
         for (SchedulerKind kind :
                 SchedulerKind.values()) { // rate() misses the first increment of a new series
-            var _ = endedSteps(kind.label(), FINISHED);
-            var _ = endedSteps(kind.label(), ABANDONED);
+            var unused = endedSteps(kind.label(), FINISHED);
+            var unused2 = endedSteps(kind.label(), ABANDONED);
         }
     }
 
@@ -186,8 +186,8 @@ public final class StepCoordinator {
                         : new StepAction.Abandon("this version cannot execute it");
         RegionHeartbeatResponse.Builder response = RegionHeartbeatResponse.newBuilder();
         switch (action) {
-            case StepAction.Wait _ -> {}
-            case StepAction.Finish _ -> {
+            case StepAction.Wait unused -> {}
+            case StepAction.Finish unused -> {
                 end(step, "finished");
                 events.stepFinished(step);
                 if (step.getKind() == StepKind.STEP_KIND_MERGE) {

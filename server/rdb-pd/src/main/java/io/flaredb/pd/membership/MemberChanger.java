@@ -85,7 +85,7 @@ final class MemberChanger {
         if (!probes.isEmpty()) { // A second sample keeps a short pause from counting as a failure.
             probes.values()
                     .forEach(probe -> {
-                        var _ = probe.await();
+                        var unused = probe.await();
                     });
             alive.addAll(aliveVoters());
         }
@@ -430,7 +430,7 @@ final class MemberChanger {
         } catch (CompletionException e) {
             throw switch (e.getCause()) {
                 case NotCaughtUpException lagging -> lagging;
-                case NotLeaderException _ -> node.notLeader();
+                case NotLeaderException unused -> node.notLeader();
                 case RaftFailure failure -> new PlacementDriverException.Unavailable(failure);
                 case null, default -> e;
             };

@@ -37,7 +37,7 @@ public record MemberList(long nextId, List<PdMember> members) {
                                 .formatted(Long.toUnsignedString(member.getId())));
             }
             if (!member.getAddress().isEmpty()) {
-                var _ = HostAndPort.parse(member.getAddress());
+                var unused = HostAndPort.parse(member.getAddress());
             }
         }
     }

@@ -147,7 +147,7 @@ final class PolicyEditor {
 
     void deleteRole(String name) {
         roles.remove(role(name).getName());
-        users.replaceAll((_, user) -> withoutRole(user, name));
+        users.replaceAll((unused, user) -> withoutRole(user, name));
     }
 
     void grantPermission(String roleName, Grant grant) {
@@ -306,7 +306,7 @@ final class PolicyEditor {
     }
 
     private void deleteTokens(Predicate<Token> condition) {
-        users.replaceAll((_, user) ->
+        users.replaceAll((unused, user) ->
                 user.toBuilder()
                         .clearTokens()
                         .addAllTokens(

@@ -45,9 +45,9 @@ final class LeadershipConfirmer {
                                     MAX_WAITING + " requests are waiting for a quorum")));
         }
         CompletableFuture<PlacementDriver> confirmed = new CompletableFuture<>();
-        var _ =
+        var unused =
                 batcher.join()
-                        .whenComplete((_, failure) -> {
+                        .whenComplete((unused2, failure) -> {
                             waiting.release();
                             if (failure == null && log.isOpen()) {
                                 confirmed.complete(driver);

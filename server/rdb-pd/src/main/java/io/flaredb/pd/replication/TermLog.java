@@ -117,7 +117,7 @@ final class TermLog implements MetadataLog {
             }
         } catch (NotWritableException e) {
             if (!group.canReadLocally()) {
-                var _ = group.transferLeadership();
+                var unused = group.transferLeadership();
             }
             throw new PlacementDriverException.Unavailable(e);
         }

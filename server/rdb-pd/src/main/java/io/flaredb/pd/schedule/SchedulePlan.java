@@ -160,7 +160,7 @@ final class SchedulePlan {
                 replicaSteps++;
                 accountReplica(region, remove.from(), false, 1);
             }
-            case Step.Merge _ -> merges++;
+            case Step.Merge unused -> merges++;
             case TransferLeader transfer -> {
                 transfers++;
                 store(transfer.from()).transfers++;

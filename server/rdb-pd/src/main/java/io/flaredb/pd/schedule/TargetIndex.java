@@ -23,7 +23,8 @@ final class TargetIndex {
     void offer(StoreLoad store) {
         if (condition.test(store)) {
             zones.computeIfAbsent(
-                            store.store.zone(), _ -> new TreeSet<>(StoreLoad.LEAST_LOADED_FIRST))
+                            store.store.zone(),
+                            unused -> new TreeSet<>(StoreLoad.LEAST_LOADED_FIRST))
                     .add(store);
         }
     }

@@ -105,7 +105,7 @@ final class AuthService extends AuthGrpc.AuthImplBase {
         change(
                 request,
                 observer,
-                (policy, _) -> PolicyAdmin.describeCreatedToken(policy, request.getTokenId()));
+                (policy, unused) -> PolicyAdmin.describeCreatedToken(policy, request.getTokenId()));
     }
 
     @Override
@@ -165,7 +165,7 @@ final class AuthService extends AuthGrpc.AuthImplBase {
         change(
                 request,
                 observer,
-                (_, unconfirmed) ->
+                (unused, unconfirmed) ->
                         PolicyChangeResponse.newBuilder()
                                 .addAllUnconfirmedAddresses(unconfirmed)
                                 .build());

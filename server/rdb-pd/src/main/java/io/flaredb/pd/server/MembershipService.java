@@ -49,14 +49,14 @@ final class MembershipService extends PdMembershipGrpc.PdMembershipImplBase {
             CreateMemberRequest request, StreamObserver<CreateMemberResponse> observer) {
         offload(
                 observer,
-                _ -> {
+                unused -> {
                     manager.createMember(request);
                     return CreateMemberResponse.getDefaultInstance();
                 });
     }
 
     void list(ListMembersRequest request, StreamObserver<ListMembersResponse> observer) {
-        onLeader(request.getClusterId(), observer, _ -> manager.list());
+        onLeader(request.getClusterId(), observer, unused -> manager.list());
     }
 
     void add(AddMemberRequest request, StreamObserver<AddMemberResponse> observer) {

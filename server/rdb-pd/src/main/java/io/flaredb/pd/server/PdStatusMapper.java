@@ -50,9 +50,9 @@ final class PdStatusMapper {
             case PlacementDriverException.StoreInUse used -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.NotEnoughStores few -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
-            case PlacementDriverException.MembershipRejected _ -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.VersionMismatch _ -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.PolicyRejected _ -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.MembershipRejected unused -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.VersionMismatch unused -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.PolicyRejected unused -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;
             case PlacementDriverException.NotLeader follower -> Status.UNAVAILABLE;
             case PlacementDriverException.Unavailable unavailable -> Status.UNAVAILABLE;

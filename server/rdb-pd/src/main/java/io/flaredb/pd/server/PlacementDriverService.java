@@ -512,7 +512,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     /** Runs {@code work} on the write thread of the confirmed leader. */
     private <T> void submitWrite(
             MessageLite request, StreamObserver<T> observer, Function<PlacementDriver, T> work) {
-        submitWrite(request, observer, _ -> {}, work);
+        submitWrite(request, observer, unused -> {}, work);
     }
 
     private <T> void submitWrite(
@@ -538,7 +538,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
             return;
         }
         ServerCallStreamObserver<T> call = cancellable(observer);
-        var _ =
+        var unused =
                 node.confirmLeadership()
                         .thenAccept(driver -> {
                             beforeQueueing.accept(driver);
@@ -564,7 +564,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     static <T> void respond(
             PdNode node, StreamObserver<T> observer, Function<PlacementDriver, T> work) {
         ServerCallStreamObserver<T> call = cancellable(observer);
-        var _ =
+        var unused =
                 node.confirmLeadership()
                         .whenComplete((driver, failure) -> {
                             if (failure != null) {

@@ -23,7 +23,8 @@ class VersionUpgradeTest {
     @TempDir Path directory;
 
     private PdNode open(NodeVersion version) {
-        return PdNode.openInProcess(directory, PdOptions.defaults().withVersion(version), _ -> {});
+        return PdNode.openInProcess(
+                directory, PdOptions.defaults().withVersion(version), unused -> {});
     }
 
     private static RegisterStoreResponse register(PdNode pd, int store, NodeVersion version) {

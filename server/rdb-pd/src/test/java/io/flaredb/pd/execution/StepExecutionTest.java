@@ -462,7 +462,7 @@ class StepExecutionTest {
         moved.electOther();
         nanos.addAndGet(Duration.ofSeconds(1).toNanos());
 
-        var _ =
+        var unused =
                 driver.regionHeartbeats(
                         regions.stream()
                                 .filter(each ->

@@ -39,7 +39,10 @@ class ClusterInitServiceTest {
                         .setPdMembers(1)
                         .build();
         try (PdNode pd =
-                        PdNode.open(directory, PdOptions.defaults().withVersion(earlier), _ -> {});
+                        PdNode.open(
+                                directory,
+                                PdOptions.defaults().withVersion(earlier),
+                                unused -> {});
                 RpcServer server =
                         RpcServer.start(
                                 HostAndPort.parse("127.0.0.1:0"),

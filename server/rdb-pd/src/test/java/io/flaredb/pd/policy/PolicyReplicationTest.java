@@ -58,6 +58,6 @@ class PolicyReplicationTest {
                                         .leader()
                                         .policyAdmin()
                                         .change(request),
-                        _ -> true);
+                        unused -> true);
     }
 }

@@ -51,7 +51,7 @@ class PdReplicationTest {
         try (ThreeMembers pd = ThreeMembers.start(directory, NO_ELECTIONS)) {
             long cluster = pd.node(1).clusterId();
             long store = pd.stub(1).registerStore(register(new UUID(1, 1), "h:1")).getStoreId();
-            var _ = pd.stub(1).bootstrap(bootstrap(cluster, store, 1, "m"));
+            var unused = pd.stub(1).bootstrap(bootstrap(cluster, store, 1, "m"));
             long before = timestamp(pd, 1);
             var list = ListStoresRequest.newBuilder().setClusterId(cluster).build();
 
@@ -79,10 +79,10 @@ class PdReplicationTest {
     @Test
     void pausedLeaderIssuesNoStaleTimestampWhenItResumes() {
         try (ThreeMembers pd = ThreeMembers.start(directory, NO_ELECTIONS)) {
-            var _ = timestamp(pd, 1);
+            var unused = timestamp(pd, 1);
             pd.delayMessagesTo(1);
             // The followers confirm this request, but their responses arrive after the election.
-            var _ = pd.node(1).confirmLeadership();
+            var unused2 = pd.node(1).confirmLeadership();
             eventually().until(() -> pd.hasDelayedResponsesTo(1));
             replaceUnawareLeader(pd);
             long latest = askSuccessor(pd, id -> timestamp(pd, id));
@@ -169,7 +169,7 @@ class PdReplicationTest {
                                                 pd.transferLeadershipTo(1);
                                                 return timestamp(pd, 1);
                                             },
-                                            _ -> true))
+                                            unused -> true))
                     .isGreaterThan(latest);
         }
     }
@@ -200,7 +200,7 @@ class PdReplicationTest {
                     eventually().untilAsserted(() -> pd.group(id).snapshot().join());
                 }
             }
-            long latest = eventually().until(() -> timestamp(pd, pd.awaitLeader()), _ -> true);
+            long latest = eventually().until(() -> timestamp(pd, pd.awaitLeader()), unused -> true);
 
             pd.restart(3);
             eventually().until(() -> pd.node(3).state().nextPeerId() > 3);
@@ -210,7 +210,7 @@ class PdReplicationTest {
             eventually()
                     .untilAsserted(() -> {
                         pd.transferLeadershipTo(3);
-                        var _ = timestamp(pd, 3);
+                        var unused = timestamp(pd, 3);
                         assertThat(pd.node(3).leaderTerm().metadata().load()).isGreaterThan(latest);
                     });
         }
@@ -227,7 +227,7 @@ class PdReplicationTest {
     /** With fast elections, a short pause of this process deposes the successor too. */
     private static long askSuccessor(ThreeMembers pd, IntToLongFunction request) {
         return eventually()
-                .until(() -> request.applyAsLong(pd.awaitLeaderAmong(others(1))), _ -> true);
+                .until(() -> request.applyAsLong(pd.awaitLeaderAmong(others(1))), unused -> true);
     }
 
     private static long timestamp(ThreeMembers pd, int member) {

@@ -34,7 +34,7 @@ public final class ExpensiveWriteLimiter {
     /** Starts a write, or throws ServerIsBusy with the expected wait as its backoff. */
     public <T> CompletableFuture<T> start(String user, Supplier<CompletableFuture<T>> write) {
         long start = acquire(user);
-        return Futures.started(write).whenComplete((_, _) -> release(user, start));
+        return Futures.started(write).whenComplete((unused, unused2) -> release(user, start));
     }
 
     private synchronized long acquire(String user) {

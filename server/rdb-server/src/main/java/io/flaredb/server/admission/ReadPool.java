@@ -77,7 +77,7 @@ public final class ReadPool implements AutoCloseable {
      * Queues a short read of the store itself, like {@link #submit(CallerIdentity, int, Consumer)}.
      */
     public void submit(Runnable read) {
-        submit(CallerIdentity.NODE, 0, _ -> read.run());
+        submit(CallerIdentity.NODE, 0, unused -> read.run());
     }
 
     /**
@@ -211,7 +211,7 @@ public final class ReadPool implements AutoCloseable {
             startNanos = scheduler.nanoTime();
             try {
                 read.accept(this);
-            } catch (PostponedException _) {
+            } catch (PostponedException ignored) {
                 synchronized (ReadPool.this) {
                     postponed.add(client, this);
                 }

@@ -38,7 +38,7 @@ public final class ResponseMemoryBudget {
         return caller.userName().isEmpty() && caller.kind() != CallerIdentity.Kind.NODE
                 ? this
                 : byUser.computeIfAbsent(
-                        caller.userName(), _ -> new ResponseMemoryBudget(maxBytes, this));
+                        caller.userName(), unused -> new ResponseMemoryBudget(maxBytes, this));
     }
 
     public boolean hasCapacity() {

@@ -31,7 +31,7 @@ public final class UserQuota {
         if (!user.isEmpty()) {
             synchronized (this) {
                 used.computeIfPresent(
-                        user, (_, before) -> before == amount ? null : before - amount);
+                        user, (unused, before) -> before == amount ? null : before - amount);
             }
         }
     }

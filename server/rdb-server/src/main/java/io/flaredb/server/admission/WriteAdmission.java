@@ -67,7 +67,7 @@ public final class WriteAdmission {
         checkDiskSpace(region, command, sizeBytes);
         // Other requests wait for the locks that a Finish releases.
         boolean isUrgent =
-                command.isRenewal() || command instanceof RaftCommand.Write(Command.Finish _);
+                command.isRenewal() || command instanceof RaftCommand.Write(Command.Finish unused);
         RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, isUrgent);
         if (reserved == null) {
             throw RegionErrors.serverIsBusy();
@@ -92,7 +92,7 @@ public final class WriteAdmission {
         return switch (command) {
             case RaftCommand.Write write -> RestorePhase.alwaysAllows(write.command());
             case RaftCommand.IdempotentWrite write -> RestorePhase.alwaysAllows(write.command());
-            case RaftCommand.ResolveWrite _ -> true;
+            case RaftCommand.ResolveWrite unused -> true;
         };
     }
 

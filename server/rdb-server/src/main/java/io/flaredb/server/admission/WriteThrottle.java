@@ -102,7 +102,7 @@ public final class WriteThrottle implements AutoCloseable {
                                 BACKOFF, "writes arrive faster than the region can commit them");
                     }
                     return startAfter(backpressure.delayNanos(), proposal)
-                            .whenComplete((_, failure) -> permit.complete(failure == null));
+                            .whenComplete((unused, failure) -> permit.complete(failure == null));
                 });
     }
 
@@ -113,8 +113,8 @@ public final class WriteThrottle implements AutoCloseable {
             return Futures.started(proposal);
         }
         CompletableFuture<Boolean> due = new CompletableFuture<>();
-        var _ = timer.after(delayNanos, () -> due.complete(true));
-        return due.thenCompose(_ -> proposal.get());
+        var unused = timer.after(delayNanos, () -> due.complete(true));
+        return due.thenCompose(unused2 -> proposal.get());
     }
 
     private CongestionWindow windowOf(Region region, int sizeBytes) {

@@ -110,7 +110,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     /** Otherwise the first request would read them from disk on an event loop. */
     private void loadTransactions() {
-        var _ = kv.transactions();
+        var unused = kv.transactions();
     }
 
     private void resetClockToStoredTime() {

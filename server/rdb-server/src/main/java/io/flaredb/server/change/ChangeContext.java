@@ -46,7 +46,8 @@ public final class ChangeContext {
             if (!changing.add(region)) {
                 throw RegionErrors.serverIsBusy(RegionChange.BUSY_BACKOFF);
             }
-            return Futures.started(change).whenComplete((_, _) -> changing.remove(region));
+            return Futures.started(change)
+                    .whenComplete((unused, unused2) -> changing.remove(region));
         });
     }
 

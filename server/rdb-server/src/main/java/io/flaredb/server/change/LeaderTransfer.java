@@ -64,8 +64,8 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
         enter(
                 State.DRAINING_PROPOSALS,
                 loop.within(PROPOSAL_DRAIN_TIMEOUT, region.proposer().pause()),
-                _ -> transfer(),
-                _ -> transfer());
+                unused -> transfer(),
+                unused -> transfer());
     }
 
     private void transfer() {
@@ -74,7 +74,7 @@ public final class LeaderTransfer extends RegionChange<GroupState> {
         enter(
                 State.TRANSFERRING,
                 inRaft(context.electionTimeout.plus(TRANSFER_MARGIN), done),
-                _ -> finish(region.state()));
+                unused -> finish(region.state()));
     }
 
     private CompletableFuture<Void> request() {

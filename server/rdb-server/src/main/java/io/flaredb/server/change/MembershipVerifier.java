@@ -83,7 +83,7 @@ public final class MembershipVerifier {
             view.setJoining(joining);
         }
         return addLeaderView(replica, view)
-                .handle((_, _) -> {
+                .handle((unused, unused2) -> {
                     replica.committedVoters()
                             .forEach(voter -> view.addVoters(RegionDescriptors.protoPeer(voter)));
                     return view.setRegion(replica.descriptor())
@@ -146,7 +146,7 @@ public final class MembershipVerifier {
                     return (existing == null
                                     ? CompletableFuture.completedFuture(confirmed)
                                     : confirmRemoval(existing, confirmed))
-                            .thenCompose(_ -> lifecycle.create(confirmed, peer, sizeBytes));
+                            .thenCompose(unused -> lifecycle.create(confirmed, peer, sizeBytes));
                 });
     }
 
@@ -193,7 +193,7 @@ public final class MembershipVerifier {
         }
         return merged.thenCompose(known ->
                 known
-                        ? lifecycle.removeMerged(replica).thenApply(_ -> true)
+                        ? lifecycle.removeMerged(replica).thenApply(unused -> true)
                         : CompletableFuture.completedFuture(false));
     }
 
@@ -289,6 +289,7 @@ public final class MembershipVerifier {
 
     private <T extends @Nullable Object> CompletableFuture<T> submit(
             Supplier<CompletableFuture<T>> operation) {
-        return loop.submit(() -> regions.startup().thenComposeAsync(_ -> operation.get(), loop));
+        return loop.submit(
+                () -> regions.startup().thenComposeAsync(unused -> operation.get(), loop));
     }
 }

@@ -67,8 +67,11 @@ final class PeerAddition extends ConfChange {
             throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
         }
         var compacted =
-                region.propose(NO_OP).thenComposeAsync(_ -> region.group().snapshot(), loop);
-        enter(State.COMPACTING_LOG, inRaft(LOG_TIMEOUT, compacted), _ -> compactIfRangeChanged());
+                region.propose(NO_OP).thenComposeAsync(unused -> region.group().snapshot(), loop);
+        enter(
+                State.COMPACTING_LOG,
+                inRaft(LOG_TIMEOUT, compacted),
+                unused -> compactIfRangeChanged());
     }
 
     private void createReplica() {
@@ -76,7 +79,7 @@ final class PeerAddition extends ConfChange {
         enter(
                 State.CREATING_REPLICA,
                 context.otherStores.createReplica(before, peer),
-                _ -> addVoter());
+                unused -> addVoter());
     }
 
     private void addVoter() {
@@ -86,7 +89,7 @@ final class PeerAddition extends ConfChange {
         enter(
                 State.CATCHING_UP,
                 committed(region.group().addPeer(RegionDescriptors.raftPeer(peer))),
-                _ -> updateDescriptor(),
+                unused -> updateDescriptor(),
                 this::onNotAdded);
     }
 
@@ -114,14 +117,17 @@ final class PeerAddition extends ConfChange {
             enter(
                     State.PROBING_STORE,
                     context.otherStores.createReplica(before, peer),
-                    _ -> addVoter(),
-                    _ -> abandon(failure));
+                    unused -> addVoter(),
+                    unused -> abandon(failure));
         }
     }
 
     private void abandon(Throwable failure) {
         context.joiningPeers.remove(region);
-        enter(State.ABANDONING_REPLICA, destroyReplica(region.descriptor()), _ -> fail(failure));
+        enter(
+                State.ABANDONING_REPLICA,
+                destroyReplica(region.descriptor()),
+                unused -> fail(failure));
     }
 
     @Override

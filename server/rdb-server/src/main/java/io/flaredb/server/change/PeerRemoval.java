@@ -47,7 +47,7 @@ final class PeerRemoval extends ConfChange {
         enter(
                 State.CHECKING_SNAPSHOTS,
                 new ReadSnapshotGuard(context.otherStores).checkRemoval(before, alive, peer),
-                _ -> enter(State.CHECKING_QUORUM, aliveVoters(), this::remove));
+                unused -> enter(State.CHECKING_QUORUM, aliveVoters(), this::remove));
     }
 
     private void remove(List<Peer> alive) {
@@ -71,11 +71,11 @@ final class PeerRemoval extends ConfChange {
         enter(
                 State.REMOVING_VOTER,
                 committed(region.group().removePeer(RegionDescriptors.raftPeer(peer))),
-                _ -> enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(false), last));
+                unused -> enter(State.UPDATING_DESCRIPTOR, updatedDescriptor(false), last));
     }
 
     private void destroy(Region after) {
-        enter(State.DESTROYING_REPLICA, destroyReplica(after), _ -> finish(after));
+        enter(State.DESTROYING_REPLICA, destroyReplica(after), unused -> finish(after));
     }
 
     /**

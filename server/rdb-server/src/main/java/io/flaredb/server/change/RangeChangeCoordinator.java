@@ -87,7 +87,7 @@ public final class RangeChangeCoordinator {
                 : context.loop.submit(() ->
                         new ReadSnapshotGuard(context.otherStores)
                                 .checkMerge(target.descriptor(), sourceRegionId)
-                                .thenCompose(_ -> merge(target, sourceRegionId)));
+                                .thenCompose(unused -> merge(target, sourceRegionId)));
     }
 
     /**
@@ -105,7 +105,8 @@ public final class RangeChangeCoordinator {
         var merged =
                 context.runExclusively(
                         target, () -> new RegionMerge(context, flusher, target, source).start());
-        merged.whenCompleteAsync((_, _) -> continueMerges(), context.loop); // aborts a failed one
+        merged.whenCompleteAsync(
+                (unused, unused2) -> continueMerges(), context.loop); // aborts a failed one
         return merged;
     }
 

@@ -124,7 +124,7 @@ abstract class RangeProcedure<R> extends RegionChange<R> {
         enter(
                 state,
                 inRaft(timeout, replicas),
-                _ -> next.run(),
+                unused -> next.run(),
                 failure -> fail(rejection(failure, timeout)));
     }
 

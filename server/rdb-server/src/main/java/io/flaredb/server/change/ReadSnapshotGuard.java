@@ -65,7 +65,7 @@ record ReadSnapshotGuard(StoreAdminClient stores) {
                                                                         holders.put(
                                                                                 timestamp, store))))
                                 .toArray(CompletableFuture<?>[]::new))
-                .handle((_, _) -> holders);
+                .handle((unused, unused2) -> holders);
     }
 
     private static RuntimeException postponed() {

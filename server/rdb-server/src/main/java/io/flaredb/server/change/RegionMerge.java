@@ -66,7 +66,7 @@ final class RegionMerge extends RangeProcedure<Region> {
         // A replica that is replaying its log could show the frozen state of an earlier attempt.
         var read =
                 Futures.started(() -> source.group().readIndex(RaftGroup.Consistency.READ_INDEX))
-                        .exceptionally(_ -> {
+                        .exceptionally(unused -> {
                             throw RegionErrors.serverIsBusy();
                         });
         awaitReplicas(State.READING_SOURCE, read, FROZEN_TIMEOUT, () -> check(source));
@@ -75,7 +75,10 @@ final class RegionMerge extends RangeProcedure<Region> {
     private void check(RegionPeer source) {
         right = source.descriptor();
         checkNeighbors(source);
-        enter(State.CHECKING_LEASES, loop.offload(() -> checkLeases(source)), _ -> flush(source));
+        enter(
+                State.CHECKING_LEASES,
+                loop.offload(() -> checkLeases(source)),
+                unused -> flush(source));
     }
 
     /** Finds a failed replica, and does most of the flushing, while the source still serves. */
@@ -112,7 +115,9 @@ final class RegionMerge extends RangeProcedure<Region> {
         enter(
                 State.RECHECKING_LEASES,
                 loop.offload(() -> checkLeases(source)),
-                _ -> awaitReplicas(State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
+                unused ->
+                        awaitReplicas(
+                                State.FLUSHING_FROZEN, flushed, FROZEN_TIMEOUT, this::commit));
     }
 
     private void commit() {

@@ -128,9 +128,9 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
         CHANGE_LOG.log("region {}: split off region {}", region.id(), childId());
         enter(
                 State.STARTING_CHILD,
-                loop.within(ELECTION_WAIT, started.handle((_, _) -> true)),
-                _ -> elect(),
-                _ -> respond());
+                loop.within(ELECTION_WAIT, started.handle((unused, unused2) -> true)),
+                unused -> elect(),
+                unused -> respond());
     }
 
     private void elect() {
@@ -139,11 +139,11 @@ final class RegionSplit extends RangeProcedure<SplitRegionResponse> {
             respond();
             return;
         }
-        var _ = loop.offload(replica.group()::startFirstElection);
+        var unused = loop.offload(replica.group()::startFirstElection);
         enter(
                 State.ELECTING_CHILD,
                 loop.until(ELECTION_WAIT, () -> replica.state().leader() != null),
-                _ -> respond());
+                unused2 -> respond());
     }
 
     private void respond() {

@@ -56,7 +56,7 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
 
     private void queryMember() {
         if (!stores.isEmpty()) {
-            enter(State.QUERYING_MEMBER, queryNext(), this::onMemberView, _ -> queryMember());
+            enter(State.QUERYING_MEMBER, queryNext(), this::onMemberView, unused -> queryMember());
             return;
         }
         if (2 * gone >= seen.size() && replica.state().leader() == null) {
@@ -82,7 +82,7 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
                             .formatted(Long.toUnsignedString(replica.self().getId()), replica.id()),
                     null);
         }
-        enter(State.QUERYING_HINTED_LEADER, queryNext(), this::onHintedView, _ -> queryHint());
+        enter(State.QUERYING_HINTED_LEADER, queryNext(), this::onHintedView, unused -> queryHint());
     }
 
     private void onHintedView(GetMembershipResponse view) {

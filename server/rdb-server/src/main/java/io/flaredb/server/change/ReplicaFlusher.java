@@ -84,10 +84,10 @@ public record ReplicaFlusher(
                         : new CompletableFuture<>();
         for (Peer peer : region.getPeersList()) {
             if (peer.getStoreId() != storeId) {
-                var _ =
+                var unused =
                         otherStores
                                 .flush(id, peer, index)
-                                .whenComplete((_, failure) -> {
+                                .whenComplete((unused2, failure) -> {
                                     if (failure == null && missing.decrementAndGet() == 0) {
                                         others.complete(null);
                                     } else if (failure != null

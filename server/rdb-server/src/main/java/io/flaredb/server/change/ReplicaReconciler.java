@@ -84,7 +84,7 @@ public final class ReplicaReconciler {
             peerSearch =
                     loop.offload(() -> findSilentPeers(suspects))
                             .thenAcceptAsync(this::createMissing, loop)
-                            .whenComplete((_, failure) -> {
+                            .whenComplete((unused, failure) -> {
                                 if (failure != null) {
                                     log.warn(
                                             "could not search for missing replicas and will retry: {}",
@@ -132,7 +132,7 @@ public final class ReplicaReconciler {
         frozenSweeps.keySet().retainAll(frozen);
         for (RegionPeer leader : frozen) {
             if (frozenSweeps.merge(leader, 1, Integer::sum) % MAX_FROZEN_SWEEPS == 0) {
-                var _ = loop.offload(() -> leader.group().transferLeadership());
+                var unused = loop.offload(() -> leader.group().transferLeadership());
             }
         }
     }
@@ -149,7 +149,7 @@ public final class ReplicaReconciler {
         return storeAdmin
                 .createReplica(silent.getValue(), silent.getKey())
                 .handleAsync(
-                        (_, failure) -> {
+                        (unused, failure) -> {
                             if (failure != null && !storeAdmin.hasResponded(failure)) {
                                 throw new CompletionException(failure);
                             }
@@ -166,10 +166,10 @@ public final class ReplicaReconciler {
         }
         CompletableFuture<?> done = CompletableFuture.completedFuture(null);
         for (T item : items) {
-            done = done.thenComposeAsync(_ -> work.apply(item), loop);
+            done = done.thenComposeAsync(unused -> work.apply(item), loop);
         }
         done.whenCompleteAsync(
-                (_, failure) -> {
+                (unused, failure) -> {
                     busyStores.remove(store);
                     if (failure != null) {
                         log.debug("reconciling replicas failed and will be retried", failure);

@@ -127,7 +127,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
             Supplier<CompletableFuture<T>> operation) {
         CompletableFuture<T> result = new CompletableFuture<>();
         submitted.add(result);
-        result.whenComplete((_, _) -> submitted.remove(result));
+        result.whenComplete((unused, unused2) -> submitted.remove(result));
         execute(() -> forward(Futures.started(operation), result));
         if (closed) {
             failSubmitted();
@@ -155,7 +155,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
                                 result.completeExceptionally(
                                         new TimeoutException(
                                                 "the change did not finish within " + timeout)));
-        result.whenComplete((_, _) -> timer.cancel(false));
+        result.whenComplete((unused, unused2) -> timer.cancel(false));
         forward(future, result);
         return result;
     }
@@ -185,7 +185,7 @@ public final class ControlLoop implements Executor, AutoCloseable {
                             waiter.met().complete(false);
                         });
         waiter.met()
-                .whenComplete((_, _) -> {
+                .whenComplete((unused, unused2) -> {
                     waiters.remove(waiter);
                     timer.cancel(false);
                 });

@@ -91,7 +91,7 @@ final class AutoSplitter {
                 if (key != null) {
                     return rangeChanges
                             .split(region, key, true)
-                            .handle((_, failure) -> {
+                            .handle((unused, failure) -> {
                                 onEnded(region, failure);
                                 return failure == null;
                             })
@@ -123,7 +123,7 @@ final class AutoSplitter {
     private void onEnded(RegionPeer region, @Nullable Throwable failure) {
         switch (failure) {
             case null -> retries.remove(region.id());
-            case RegionException _ -> postpone(region, BUSY_BACKOFF);
+            case RegionException unused -> postpone(region, BUSY_BACKOFF);
             default -> {
                 if (failureLog.isDue()) {
                     log.info(

@@ -530,7 +530,7 @@ public final class HeartbeatTask implements Runnable {
     /** PD's descriptor is only a hint. The region's other replicas must confirm the removal. */
     private void removeIfConfirmed(RegionPeer peer, Region fromPd) {
         verifier.remove(fromPd, peer.self())
-                .whenComplete((_, failure) -> {
+                .whenComplete((unused, failure) -> {
                     verifying.remove(peer.id());
                     if (failure != null && unconfirmedLog.isDue()) {
                         log.warn(

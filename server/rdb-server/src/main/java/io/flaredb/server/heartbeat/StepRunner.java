@@ -64,7 +64,8 @@ final class StepRunner {
                         || response.hasTransferLeaderTo()
                         || response.getMergeRegionId() != 0)
                 && running.add(region.id().value())) {
-            run(region, response).whenComplete((_, failure) -> onEnded(region, response, failure));
+            run(region, response)
+                    .whenComplete((unused, failure) -> onEnded(region, response, failure));
         }
     }
 

@@ -43,7 +43,7 @@ public record HistoryEvent(KvChange change, long ordinal, boolean lastOfEntry) {
             case KvChange.Put put -> put.key();
             case KvChange.Delete delete -> delete.key();
             case KvChange.Expire expire -> expire.key();
-            case KvChange.DeleteRange _ -> null;
+            case KvChange.DeleteRange unused -> null;
         };
     }
 

@@ -53,13 +53,13 @@ record HistoryRecord(long endOffset, long timeMillis, List<HistoryEvent> events)
         ByteBuffer out = ByteBuffer.allocate(sizeBytes()).putLong(endOffset).putLong(timeMillis);
         for (HistoryEvent event : events) {
             switch (event.change()) {
-                case KvChange.Put(_, Bytes key, long version, Bytes value) ->
+                case KvChange.Put(var unused, Bytes key, long version, Bytes value) ->
                         putEvent(out, PUT, event, version, key, value);
-                case KvChange.Delete(_, Bytes key, long version) ->
+                case KvChange.Delete(var unused, Bytes key, long version) ->
                         putEvent(out, DELETE, event, version, key, Bytes.EMPTY);
-                case KvChange.Expire(_, Bytes key, long version) ->
+                case KvChange.Expire(var unused, Bytes key, long version) ->
                         putEvent(out, EXPIRE, event, version, key, Bytes.EMPTY);
-                case KvChange.DeleteRange(_, KeyRange(Bytes start, Bytes end)) ->
+                case KvChange.DeleteRange(var unused, KeyRange(Bytes start, Bytes end)) ->
                         putEvent(out, DELETE_RANGE, event, 0, start, end);
             }
         }

@@ -108,7 +108,7 @@ public final class HistoryRetention implements AutoCloseable {
         histories.add(history);
         if (!started && !thread.isShutdown()) {
             started = true;
-            var _ =
+            var unused =
                     thread.scheduleWithFixedDelay(
                             this::onTick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
         }

@@ -110,7 +110,7 @@ final class StoredHistory {
         if (!summaryStored) {
             writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), trimmed.encode()));
         }
-        appended = addRecords(writes, committed, events, _ -> nowMillis);
+        appended = addRecords(writes, committed, events, unused -> nowMillis);
         return writes;
     }
 
@@ -125,7 +125,7 @@ final class StoredHistory {
         WriteSet writes = new WriteSet();
         writes.add(new RangeDeletion(ColumnFamily.HISTORY, keys));
         writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), summary.encode()));
-        var _ = addRecords(writes, new Tail(summary.end(), 0), events, timeMillis);
+        var unused = addRecords(writes, new Tail(summary.end(), 0), events, timeMillis);
         return writes;
     }
 

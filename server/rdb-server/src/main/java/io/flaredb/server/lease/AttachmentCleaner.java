@@ -143,12 +143,12 @@ final class AttachmentCleaner {
             return deletionInFlight(leaseId);
         }
         notifyAll();
-        return queued.computeIfAbsent(leaseId, _ -> new CompletableFuture<>());
+        return queued.computeIfAbsent(leaseId, unused -> new CompletableFuture<>());
     }
 
     /** Deletes the applied keys of a lease if it has ended. Completes when they are deleted. */
     CompletableFuture<Void> release(Bytes leaseId) {
-        return loaded.thenCompose(_ -> {
+        return loaded.thenCompose(unused -> {
             synchronized (this) {
                 if (!closed && !index.contains(leaseId)) {
                     return deletionInFlight(leaseId);
@@ -250,7 +250,7 @@ final class AttachmentCleaner {
                 return;
             }
             lookup.read(due, this::onStatus)
-                    .whenComplete((_, failure) -> {
+                    .whenComplete((unused, failure) -> {
                         if (failure != null) {
                             log.debug("region {} could not check its leases", region.id(), failure);
                         }

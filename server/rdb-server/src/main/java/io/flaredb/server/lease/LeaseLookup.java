@@ -46,7 +46,7 @@ public final class LeaseLookup {
                                 ended.add(leaseId);
                             }
                         })
-                .thenApply(_ -> ended);
+                .thenApply(unused -> ended);
     }
 
     /** Returns whether a status reports that its lease has ended. */

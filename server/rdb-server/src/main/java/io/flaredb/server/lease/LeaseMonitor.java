@@ -146,7 +146,7 @@ public final class LeaseMonitor implements AutoCloseable {
 
     /** Follows a replica. Call it when the replica has started and whenever its tenure changes. */
     public void onRegionChanged(RegionPeer region) {
-        var _ = currentCleaner(region);
+        var unused = currentCleaner(region);
     }
 
     /**
@@ -178,7 +178,7 @@ public final class LeaseMonitor implements AutoCloseable {
                                 ended.isEmpty()
                                         ? null
                                         : new Command.RejectEndedLease(Collections.min(ended))))
-                .whenComplete((_, _) -> {
+                .whenComplete((unused, unused2) -> {
                     attaching.remove(write);
                     waitingBudget.release(sizeBytes);
                     write.finished.complete(null);
@@ -200,8 +200,9 @@ public final class LeaseMonitor implements AutoCloseable {
                         .map(write -> write.finished)
                         .toArray(CompletableFuture[]::new);
         return CompletableFuture.allOf(writes)
-                .thenCompose(_ -> region.readIndex(consistency)) // a deposed leader would miss keys
-                .thenCompose(_ -> {
+                .thenCompose(
+                        unused -> region.readIndex(consistency)) // a deposed leader would miss keys
+                .thenCompose(unused -> {
                     AttachmentCleaner cleaner = currentCleaner(region);
                     if (cleaner == null) {
                         throw RegionErrors.notLeader(region, region.state().leader());
@@ -211,7 +212,7 @@ public final class LeaseMonitor implements AutoCloseable {
                     return cleaner.release(leaseId)
                             .thenRun(() -> transactions.checkNoDeferredExpiry(leaseId));
                 })
-                .handle((_, failure) -> {
+                .handle((unused, failure) -> {
                     waitingBudget.release(0);
                     if (failure != null) {
                         throw unavailable("cannot release the lease", failure);

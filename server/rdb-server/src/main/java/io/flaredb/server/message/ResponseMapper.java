@@ -136,21 +136,20 @@ public final class ResponseMapper {
             case CommandResult.Incremented(long version, long value) ->
                     response.setIncremented(
                             Incremented.newBuilder().setVersion(version).setValue(value));
-            case CommandResult.NotAnInteger _ ->
+            case CommandResult.NotAnInteger unused ->
                     response.setNotAnInteger(NotAnInteger.getDefaultInstance());
             case CommandResult.Overflow(long currentValue) ->
                     response.setOverflow(
                             IntegerOverflow.newBuilder().setCurrentValue(currentValue));
-            case CommandResult.Written _,
-                    CommandResult.Swapped _,
-                    CommandResult.Conflict _,
-                    CommandResult.BatchSwapped _,
-                    CommandResult.BatchConflict _,
-                    CommandResult.LeaseResult _,
-                    CommandResult.Opaque _,
-                    CommandResult.TransactionResult _ ->
-                    throw reusedRequestId(result);
-            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
+            case CommandResult.Written unused -> throw reusedRequestId(result);
+            case CommandResult.Swapped unused -> throw reusedRequestId(result);
+            case CommandResult.Conflict unused -> throw reusedRequestId(result);
+            case CommandResult.BatchSwapped unused -> throw reusedRequestId(result);
+            case CommandResult.BatchConflict unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
+            case CommandResult.Opaque unused -> throw reusedRequestId(result);
+            case CommandResult.TransactionResult unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -178,17 +177,16 @@ public final class ResponseMapper {
             case CommandResult.Conflict conflict ->
                     response.setConflict(
                             conflict(hasCapacity ? conflict : conflict.withoutValue(), wantValue));
-            case CommandResult.Written _,
-                    CommandResult.BatchSwapped _,
-                    CommandResult.BatchConflict _,
-                    CommandResult.Incremented _,
-                    CommandResult.NotAnInteger _,
-                    CommandResult.Overflow _,
-                    CommandResult.LeaseResult _,
-                    CommandResult.Opaque _,
-                    CommandResult.TransactionResult _ ->
-                    throw reusedRequestId(result);
-            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
+            case CommandResult.Written unused -> throw reusedRequestId(result);
+            case CommandResult.BatchSwapped unused -> throw reusedRequestId(result);
+            case CommandResult.BatchConflict unused -> throw reusedRequestId(result);
+            case CommandResult.Incremented unused -> throw reusedRequestId(result);
+            case CommandResult.NotAnInteger unused -> throw reusedRequestId(result);
+            case CommandResult.Overflow unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
+            case CommandResult.Opaque unused -> throw reusedRequestId(result);
+            case CommandResult.TransactionResult unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -200,17 +198,16 @@ public final class ResponseMapper {
                     response.setSwapped(CasBatchVersions.newBuilder().addAllVersions(versions));
             case CommandResult.BatchConflict(var versions) ->
                     response.setConflict(CasBatchVersions.newBuilder().addAllVersions(versions));
-            case CommandResult.Written _,
-                    CommandResult.Swapped _,
-                    CommandResult.Conflict _,
-                    CommandResult.Incremented _,
-                    CommandResult.NotAnInteger _,
-                    CommandResult.Overflow _,
-                    CommandResult.LeaseResult _,
-                    CommandResult.Opaque _,
-                    CommandResult.TransactionResult _ ->
-                    throw reusedRequestId(result);
-            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
+            case CommandResult.Written unused -> throw reusedRequestId(result);
+            case CommandResult.Swapped unused -> throw reusedRequestId(result);
+            case CommandResult.Conflict unused -> throw reusedRequestId(result);
+            case CommandResult.Incremented unused -> throw reusedRequestId(result);
+            case CommandResult.NotAnInteger unused -> throw reusedRequestId(result);
+            case CommandResult.Overflow unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseResult unused -> throw reusedRequestId(result);
+            case CommandResult.Opaque unused -> throw reusedRequestId(result);
+            case CommandResult.TransactionResult unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -326,25 +323,27 @@ public final class ResponseMapper {
         }
         CommandResult result = resultOf(resolution);
         switch (result) {
-            case CommandResult.Written _ ->
+            case CommandResult.Written unused ->
                     response.setWritten(RawPutResponse.getDefaultInstance());
-            case CommandResult.Swapped _, CommandResult.Conflict _ ->
+            case CommandResult.Swapped unused ->
                     response.setSwap(compareAndSwap(result, true, true));
-            case CommandResult.BatchSwapped _, CommandResult.BatchConflict _ ->
-                    response.setBatch(casBatch(result));
-            case CommandResult.Incremented _,
-                    CommandResult.NotAnInteger _,
-                    CommandResult.Overflow _ ->
-                    response.setIncrement(casIncrement(result));
-            case CommandResult.LeaseGranted _, CommandResult.TooManyLeases _ ->
-                    response.setLeaseGrant(leaseGrant(result));
-            case CommandResult.LeaseDenied _ ->
+            case CommandResult.Conflict unused ->
+                    response.setSwap(compareAndSwap(result, true, true));
+            case CommandResult.BatchSwapped unused -> response.setBatch(casBatch(result));
+            case CommandResult.BatchConflict unused -> response.setBatch(casBatch(result));
+            case CommandResult.Incremented unused -> response.setIncrement(casIncrement(result));
+            case CommandResult.NotAnInteger unused -> response.setIncrement(casIncrement(result));
+            case CommandResult.Overflow unused -> response.setIncrement(casIncrement(result));
+            case CommandResult.LeaseGranted unused -> response.setLeaseGrant(leaseGrant(result));
+            case CommandResult.TooManyLeases unused -> response.setLeaseGrant(leaseGrant(result));
+            case CommandResult.LeaseDenied unused ->
                     response.setNotApplied(NotApplied.getDefaultInstance());
-            case CommandResult.Committed _, CommandResult.Aborted _ ->
-                    response.setCommit(commit(result));
-            case CommandResult.LeasesRenewed _, CommandResult.Prepared _, CommandResult.Opaque _ ->
-                    throw reusedRequestId(result);
-            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
+            case CommandResult.Committed unused -> response.setCommit(commit(result));
+            case CommandResult.Aborted unused -> response.setCommit(commit(result));
+            case CommandResult.LeasesRenewed unused -> throw reusedRequestId(result);
+            case CommandResult.Prepared unused -> throw reusedRequestId(result);
+            case CommandResult.Opaque unused -> throw reusedRequestId(result);
+            case CommandResult.LeaseEnded unused -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -362,7 +361,8 @@ public final class ResponseMapper {
         return switch (applied) {
             case DedupResult.Applied(CommandResult result) -> result;
             case DedupResult.Duplicate(CommandResult result) -> result;
-            case DedupResult.Fenced _, DedupResult.Expired _ -> throw reusedRequestId(applied);
+            case DedupResult.Fenced unused -> throw reusedRequestId(applied);
+            case DedupResult.Expired unused -> throw reusedRequestId(applied);
         };
     }
 

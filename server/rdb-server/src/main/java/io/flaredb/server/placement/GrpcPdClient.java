@@ -63,7 +63,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     private final PdLocator locator;
     private final AtomicLong successfulCalls = new AtomicLong();
 
-    private volatile Consumer<PdCheckpoint> checkpointListener = _ -> {};
+    private volatile Consumer<PdCheckpoint> checkpointListener = unused -> {};
 
     /**
      * Creates a client that connects on first use.

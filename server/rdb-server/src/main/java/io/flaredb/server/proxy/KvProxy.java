@@ -218,7 +218,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 context.hasCapacityFor(response)
                         ? CompletableFuture.completedFuture(response)
                         : Futures.poll(() -> context.hasResponseCapacity() || deadline.isExpired())
-                                .thenCompose(_ ->
+                                .thenCompose(unused ->
                                         deadline.isExpired()
                                                 ? CompletableFuture.failedFuture(
                                                         new UnavailableException(

@@ -139,7 +139,7 @@ public final class WatchProxy {
         count -= slots;
         if (watch.caller().kind() == CallerIdentity.Kind.USER) {
             countByUser.computeIfPresent(
-                    watch.caller().name(), (_, own) -> own == slots ? null : own - slots);
+                    watch.caller().name(), (unused, own) -> own == slots ? null : own - slots);
         }
     }
 

@@ -62,7 +62,7 @@ public record ReadSource(StorageEngine engine) {
         }
         try {
             return query.run(pin.view(), range, () -> 0);
-        } catch (PinnedView.ReleasedException _) {
+        } catch (PinnedView.ReleasedException ignored) {
             if (!pin.equals(region.pins().find(timestamp))) {
                 return readPin(region, timestamp, query); // a split or merge may have replaced it
             }

@@ -158,20 +158,20 @@ public final class SnapshotCoordinator implements AutoCloseable {
                 earlier == null ? loop.submit(() -> execute(update)) : earlier.result();
         updates.put(update, pending(lost));
         return orBusy(lost, range)
-                .whenComplete((_, _) -> removeIfDone(update))
+                .whenComplete((unused, unused2) -> removeIfDone(update))
                 .thenApply(value -> SnapshotUpdateResponse.newBuilder().setLost(value).build());
     }
 
     private synchronized void removeIfDone(Update update) {
         updates.computeIfPresent(
-                update, (_, pending) -> pending.result().isDone() ? null : pending);
+                update, (unused, pending) -> pending.result().isDone() ? null : pending);
     }
 
     /** Returns whether a renewal found the snapshot lost. */
     private CompletableFuture<Boolean> execute(Update update) {
         var protocol = new SnapshotProtocol(cluster.get(), update.range());
         return update.release()
-                ? protocol.release(update.timestamp(), update.handle()).thenApply(_ -> false)
+                ? protocol.release(update.timestamp(), update.handle()).thenApply(unused -> false)
                 : protocol.renew(update.timestamp(), update.handle())
                         .thenApply(renewed -> !renewed);
     }
@@ -193,13 +193,13 @@ public final class SnapshotCoordinator implements AutoCloseable {
                         new SnapshotProtocol(cluster.get(), range),
                         () -> waitingResults(range))
                 .start()
-                .whenComplete((_, failure) -> onAttemptEnded(range, failure));
+                .whenComplete((unused, failure) -> onAttemptEnded(range, failure));
     }
 
     private synchronized void onAttemptEnded(KeyRange range, @Nullable Throwable failure) {
         (failure == null ? succeeded : failed).increment();
         cutting.put(range, failure == null ? "" : String.valueOf(failure.getMessage()));
-        var _ = loop.schedule(MIN_INTERVAL, () -> cutWhileRequested(range));
+        var unused = loop.schedule(MIN_INTERVAL, () -> cutWhileRequested(range));
     }
 
     private synchronized String lastFailure(KeyRange range) {

@@ -64,16 +64,17 @@ final class SnapshotCut extends Procedure<Long> {
                     stores.add(key);
                     delayMillis = Math.max(delayMillis, response.getDelayMs());
                 }),
-                _ -> limitRate());
+                unused -> limitRate());
     }
 
     private void limitRate() {
         CompletableFuture<Boolean> allowed = new CompletableFuture<>();
-        var _ = loop.schedule(Duration.ofMillis(delayMillis), () -> allowed.complete(true));
+        var unused = loop.schedule(Duration.ofMillis(delayMillis), () -> allowed.complete(true));
         enter(
                 State.RATE_LIMITING,
                 allowed,
-                _ -> enter(State.CHECKING_ORACLE, protocol.timestamp(), _ -> prepare()));
+                unused2 ->
+                        enter(State.CHECKING_ORACLE, protocol.timestamp(), unused3 -> prepare()));
     }
 
     private void prepare() {
@@ -95,7 +96,7 @@ final class SnapshotCut extends Procedure<Long> {
         enter(
                 State.HOLDING,
                 broadcast(request(Step.STEP_HOLD)),
-                _ ->
+                unused ->
                         enter(
                                 State.ALLOCATING_TIMESTAMP,
                                 protocol.timestamp(),
@@ -107,7 +108,7 @@ final class SnapshotCut extends Procedure<Long> {
         enter(
                 State.CUTTING,
                 broadcast(request(Step.STEP_CUT, timestamp, sharing.keySet())),
-                _ -> {
+                unused -> {
                     succeeded = true;
                     sharing.values().forEach(each -> each.complete(timestamp));
                     finish(timestamp);
@@ -125,9 +126,9 @@ final class SnapshotCut extends Procedure<Long> {
                         sendToAll(request(Step.STEP_ABORT)).toArray(CompletableFuture<?>[]::new));
         if (timestamp != 0) {
             var everyHandle = new SnapshotHandle("", 0, 0, false);
-            var _ =
-                    aborted.handle((_, _) -> true)
-                            .thenCompose(_ -> protocol.release(timestamp, everyHandle));
+            var unused =
+                    aborted.handle((unused2, unused3) -> true)
+                            .thenCompose(unused2 -> protocol.release(timestamp, everyHandle));
         }
     }
 
@@ -137,11 +138,11 @@ final class SnapshotCut extends Procedure<Long> {
         var sent = sendToAll(step);
         var all =
                 CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new))
-                        .thenApply(_ -> sent.stream().map(CompletableFuture::join).toList());
+                        .thenApply(unused -> sent.stream().map(CompletableFuture::join).toList());
         for (var each : sent) {
-            var _ =
-                    each.handle(
-                            (_, failure) -> failure != null && all.completeExceptionally(failure));
+            var unused =
+                    each.handle((unused2, failure) ->
+                            failure != null && all.completeExceptionally(failure));
         }
         return all;
     }

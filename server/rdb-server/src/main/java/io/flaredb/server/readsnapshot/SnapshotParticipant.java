@@ -104,7 +104,7 @@ public final class SnapshotParticipant implements AutoCloseable {
 
     /** Starts to expire pins. */
     public void start() {
-        var _ =
+        var unused =
                 scheduler.scheduleWithFixedDelay(
                         this::sweep,
                         SWEEP_INTERVAL_MILLIS,
@@ -144,7 +144,7 @@ public final class SnapshotParticipant implements AutoCloseable {
         var response = SnapshotStepResponse.newBuilder();
         return CompletableFuture.supplyAsync(() -> start(request, response), scheduler)
                 .thenCompose(done -> done)
-                .handle((_, failure) -> {
+                .handle((unused, failure) -> {
                     if (failure == null) {
                         return response.build();
                     }
@@ -225,12 +225,12 @@ public final class SnapshotParticipant implements AutoCloseable {
         CompletableFuture<?> done = CompletableFuture.completedFuture(true);
         for (var batch : Lists.partition(proposals, REGIONS_PER_BATCH)) {
             done =
-                    done.thenCompose(_ ->
+                    done.thenCompose(unused ->
                             CompletableFuture.allOf(
                                             batch.stream()
                                                     .map(Supplier::get)
                                                     .toArray(CompletableFuture<?>[]::new))
-                                    .whenCompleteAsync((_, _) -> {}, thread));
+                                    .whenCompleteAsync((unused2, unused3) -> {}, thread));
         }
         return done;
     }
@@ -248,7 +248,7 @@ public final class SnapshotParticipant implements AutoCloseable {
         return hold.prepare(led)
                 .thenRunAsync(
                         () -> engine.pin().close(), readPool::submit) // drains the write buffer
-                .thenApply(_ -> id);
+                .thenApply(unused -> id);
     }
 
     private void onResumed(long transactionNanos, long writeNanos) {
@@ -299,7 +299,7 @@ public final class SnapshotParticipant implements AutoCloseable {
                             }
                         },
                         scheduler)
-                .handle((_, _) -> true);
+                .handle((unused, unused2) -> true);
     }
 
     private static SnapshotStepResponse probe(RegionPeer region, SnapshotStepRequest request) {

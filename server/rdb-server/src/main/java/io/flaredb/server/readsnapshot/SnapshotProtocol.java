@@ -90,8 +90,8 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
                         request(Step.STEP_RENEW, timestamp, List.of(handle)),
                         responses,
                         MAX_UPDATE_ROUNDS)
-                .thenCompose(
-                        _ -> probe(responses, request(Step.STEP_PROBE, timestamp, List.of(handle))))
+                .thenCompose(unused ->
+                        probe(responses, request(Step.STEP_PROBE, timestamp, List.of(handle))))
                 .exceptionallyCompose(failure ->
                         Futures.unwrap(failure) instanceof SnapshotLostException
                                 ? CompletableFuture.completedFuture(false)
@@ -104,10 +104,10 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
         CompletableFuture<?> done = CompletableFuture.completedFuture(true);
         for (SnapshotStepResponse response : responses) {
             for (ScannedRange part : response.getUnpinnedList()) {
-                done = done.thenCompose(_ -> send(rangeOf(part).startInclusive(), probe));
+                done = done.thenCompose(unused -> send(rangeOf(part).startInclusive(), probe));
             }
         }
-        return done.thenApply(_ -> true);
+        return done.thenApply(unused -> true);
     }
 
     CompletableFuture<?> release(long timestamp, SnapshotHandle handle) {
@@ -130,10 +130,12 @@ record SnapshotProtocol(ClusterClient cluster, KeyRange range) {
             throw regionsChanged();
         }
         List<CompletableFuture<?>> sent = new ArrayList<>();
-        return locate(updated, (key, _) -> sent.add(send(key, step).thenAccept(responses::add)))
-                .thenCompose(
-                        _ -> CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new)))
-                .thenCompose(_ -> update(step, responses, rounds - 1));
+        return locate(
+                        updated,
+                        (key, unused) -> sent.add(send(key, step).thenAccept(responses::add)))
+                .thenCompose(unused ->
+                        CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new)))
+                .thenCompose(unused -> update(step, responses, rounds - 1));
     }
 
     CompletableFuture<SnapshotStepResponse> send(Bytes key, SnapshotStepRequest.Builder request) {

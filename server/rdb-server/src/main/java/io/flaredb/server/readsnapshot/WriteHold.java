@@ -106,7 +106,7 @@ final class WriteHold {
                                             && writers(tenure).findAny().isEmpty());
         }
         require(State.DRAINING);
-        return lastStep.thenApply(_ -> regions.stream().map(HeldRegion::tenure).toList());
+        return lastStep.thenApply(unused -> regions.stream().map(HeldRegion::tenure).toList());
     }
 
     void hold() {
@@ -128,15 +128,17 @@ final class WriteHold {
             for (HeldRegion each : regions) {
                 CompletableFuture<?> pinned =
                         each.due()
-                                .thenCompose(_ -> log(each.tenure(), cut))
-                                .whenComplete((_, _) -> each.hold().resumeReads());
+                                .thenCompose(unused -> log(each.tenure(), cut))
+                                .whenComplete((unused, unused2) -> each.hold().resumeReads());
                 each.hold().resumeAfter(() -> each.due().complete(true));
                 cuts.add(() -> {
                     each.hold().end();
                     return pinned;
                 });
             }
-            lastStep = SnapshotParticipant.inBatches(cuts, thread).whenComplete((_, _) -> abort());
+            lastStep =
+                    SnapshotParticipant.inBatches(cuts, thread)
+                            .whenComplete((unused, unused2) -> abort());
         }
         require(State.CUT);
         return lastStep;
@@ -180,7 +182,7 @@ final class WriteHold {
     }
 
     private void enter(State next, Duration timeout) {
-        var _ =
+        var unused =
                 thread.schedule(
                         () -> {
                             if (state == next) {
@@ -228,7 +230,7 @@ final class WriteHold {
                                     + " has not finished",
                             null));
         } else {
-            var _ =
+            var unused =
                     thread.schedule(
                             () -> poll(remaining, isReady, ready),
                             POLL_INTERVAL.toNanos(),

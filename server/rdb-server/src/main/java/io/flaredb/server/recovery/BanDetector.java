@@ -128,7 +128,7 @@ public final class BanDetector {
         CompletableFuture<Boolean> banned = new CompletableFuture<>();
         banned.thenRun(() -> onFatal.accept(recordBan()));
         query(unresponsive, () -> banned.complete(true))
-                .whenComplete((_, _) -> checking.set(false));
+                .whenComplete((unused, unused2) -> checking.set(false));
     }
 
     private static Stream<Peer> unresponsivePeers(RegionPeer replica) {

@@ -223,21 +223,20 @@ public final class RegionRecoverer {
             case RaftCommand.Stamped stamped -> casKeysWrittenBy(stamped.command());
             case RaftCommand.InEpoch inEpoch -> casKeysWrittenBy(inEpoch.command());
             case RaftCommand.RenewVersions(var keys) -> keys.stream();
-            case RaftCommand.ResolveWrite _,
-                    RaftCommand.Tick _,
-                    RaftCommand.PinCommand _,
-                    RaftCommand.Expire _,
-                    RaftCommand.ExpireAttached _,
-                    RaftCommand.ExpireSessions _,
-                    RaftCommand.ExpireAllSessions _,
-                    RaftCommand.RaiseVersionBase _,
-                    RaftCommand.MarkWatched _,
-                    RaftCommand.UpdateRegion _,
-                    RaftCommand.ChangeRange _,
-                    RaftCommand.InheritDeadlineOffsets _,
-                    RaftCommand.RangeChange _,
-                    RaftCommand.ComputeHash _ ->
-                    Stream.empty();
+            case RaftCommand.ResolveWrite unused -> Stream.empty();
+            case RaftCommand.Tick unused -> Stream.empty();
+            case RaftCommand.PinCommand unused -> Stream.empty();
+            case RaftCommand.Expire unused -> Stream.empty();
+            case RaftCommand.ExpireAttached unused -> Stream.empty();
+            case RaftCommand.ExpireSessions unused -> Stream.empty();
+            case RaftCommand.ExpireAllSessions unused -> Stream.empty();
+            case RaftCommand.RaiseVersionBase unused -> Stream.empty();
+            case RaftCommand.MarkWatched unused -> Stream.empty();
+            case RaftCommand.UpdateRegion unused -> Stream.empty();
+            case RaftCommand.ChangeRange unused -> Stream.empty();
+            case RaftCommand.InheritDeadlineOffsets unused -> Stream.empty();
+            case RaftCommand.RangeChange unused -> Stream.empty();
+            case RaftCommand.ComputeHash unused -> Stream.empty();
         };
     }
 
@@ -247,20 +246,19 @@ public final class RegionRecoverer {
             case Command.CasBatch(var steps) ->
                     steps.stream().filter(CasStep.Write.class::isInstance).map(CasStep::key);
             case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
-            case Command.CompareAndDelete _,
-                    Command.Decide _,
-                    Command.Finish _,
-                    Command.DeleteCommitRecords _,
-                    Command.RejectEndedLease _,
-                    Command.LeaseCommand _,
-                    Command.CasDeleteRange _,
-                    Command.RawPut _,
-                    Command.RawPutAll _,
-                    Command.RawDelete _,
-                    Command.Restore _,
-                    Command.Extension _,
-                    Command.RawDeleteRange _ ->
-                    Stream.empty();
+            case Command.CompareAndDelete unused -> Stream.empty();
+            case Command.Decide unused -> Stream.empty();
+            case Command.Finish unused -> Stream.empty();
+            case Command.DeleteCommitRecords unused -> Stream.empty();
+            case Command.RejectEndedLease unused -> Stream.empty();
+            case Command.LeaseCommand unused -> Stream.empty();
+            case Command.CasDeleteRange unused -> Stream.empty();
+            case Command.RawPut unused -> Stream.empty();
+            case Command.RawPutAll unused -> Stream.empty();
+            case Command.RawDelete unused -> Stream.empty();
+            case Command.Restore unused -> Stream.empty();
+            case Command.Extension unused -> Stream.empty();
+            case Command.RawDeleteRange unused -> Stream.empty();
         };
     }
 
@@ -294,7 +292,10 @@ public final class RegionRecoverer {
         }
         editor.forEachUnapplied(entry -> {
             if (RaftCommandCodec.decode(entry)
-                            instanceof RaftCommand.Stamped(_, RaftCommand.InEpoch(_, Merge merge))
+                            instanceof
+                            RaftCommand.Stamped(
+                                    var unused,
+                                    RaftCommand.InEpoch(var unused2, Merge merge))
                     && merge.step() == Merge.Step.FREEZE) {
                 commands.add(release(merge.source()));
             }

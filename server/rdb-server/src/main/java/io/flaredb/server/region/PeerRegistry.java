@@ -405,7 +405,7 @@ public final class PeerRegistry {
         }
 
         leaders = Suppliers.memoize(this::indexLeaders);
-        var _ = peer.tenure(); // ends the previous one
+        var unused = peer.tenure(); // ends the previous one
         onChange.accept(peer);
         changed.add(peer);
         reportChanges.run();

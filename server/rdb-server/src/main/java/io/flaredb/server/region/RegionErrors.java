@@ -65,8 +65,8 @@ public final class RegionErrors {
             case NotLeaderException e -> notLeader(region, e.leader().orElse(null));
             // The replica has failed, is stopping or is incomplete, so the client should try
             // another.
-            case ClosedException _ -> notLeader(region, null);
-            case GroupBusyException _ -> serverIsBusy();
+            case ClosedException unused -> notLeader(region, null);
+            case GroupBusyException unused -> serverIsBusy();
             case RuntimeException e -> e;
             default -> new IllegalStateException(cause);
         };

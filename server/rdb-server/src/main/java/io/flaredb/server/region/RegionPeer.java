@@ -247,7 +247,7 @@ public final class RegionPeer {
         CompletableFuture<?> gate = proposer.barrier().readGate();
         return gate == null
                 ? joinReadIndex(consistency)
-                : gate.thenCompose(_ -> joinReadIndex(consistency));
+                : gate.thenCompose(unused -> joinReadIndex(consistency));
     }
 
     private CompletableFuture<Long> joinReadIndex(Consistency consistency) {

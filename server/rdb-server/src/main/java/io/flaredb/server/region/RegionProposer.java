@@ -78,8 +78,13 @@ public final class RegionProposer {
     }
 
     static boolean isPrepare(RaftCommand entry) {
-        return entry instanceof RaftCommand.Write(Command.Prepare _)
-                || entry instanceof RaftCommand.IdempotentWrite(_, _, Command.Prepare _);
+        return entry instanceof RaftCommand.Write(Command.Prepare unused)
+                || entry
+                        instanceof
+                        RaftCommand.IdempotentWrite(
+                                var unused2,
+                                var unused3,
+                                Command.Prepare unused4);
     }
 
     /**
@@ -152,7 +157,7 @@ public final class RegionProposer {
      */
     public void announceCommit() {
         if (region.isLeader()) {
-            var _ = region.propose(new RaftCommand.Tick());
+            var unused = region.propose(new RaftCommand.Tick());
         }
     }
 }

@@ -97,7 +97,10 @@ public final class ReplicaLifecycle implements AutoCloseable {
 
         @Override
         protected void begin() {
-            enter(State.QUEUED, lastChange.handle((_, _) -> true), _ -> destroy(checks.get()));
+            enter(
+                    State.QUEUED,
+                    lastChange.handle((unused, unused2) -> true),
+                    unused -> destroy(checks.get()));
         }
 
         private void destroy(Plan plan) {
@@ -118,7 +121,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             enter(
                     State.DESTROYING,
                     CompletableFuture.runAsync(() -> regions.destroy(peer), disk),
-                    _ -> store(plan));
+                    unused -> store(plan));
         }
 
         private void store(Plan plan) {
@@ -136,7 +139,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             enter(
                     State.STARTING,
                     CompletableFuture.runAsync(() -> regions.start(peer), disk),
-                    _ -> finish(true));
+                    unused -> finish(true));
         }
     }
 

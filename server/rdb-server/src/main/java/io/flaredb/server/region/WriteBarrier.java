@@ -51,7 +51,7 @@ public final class WriteBarrier {
         public void pauseWrites() {
             pausesWrites = true;
             readGates.add(readGate);
-            var _ = readGate.thenRun(() -> readGates.remove(readGate));
+            var unused = readGate.thenRun(() -> readGates.remove(readGate));
             resumeReadsIfDrained();
         }
 
@@ -103,7 +103,7 @@ public final class WriteBarrier {
     public CompletableFuture<?> whenOpen() {
         return holds.isEmpty()
                 ? CompletableFuture.completedFuture(true)
-                : nextEnd(_ -> true).thenCompose(_ -> whenOpen());
+                : nextEnd(unused -> true).thenCompose(unused -> whenOpen());
     }
 
     /** Starts a proposal now, or when the holds have ended. */
@@ -120,15 +120,17 @@ public final class WriteBarrier {
                         hold.pausesWrites
                                 || entry
                                         instanceof
-                                        RaftCommand.InEpoch(_, RaftCommand.RangeChange _);
+                                        RaftCommand.InEpoch(
+                                                var unused,
+                                                RaftCommand.RangeChange unused2);
         writesInFlight.incrementAndGet(); // before reading holds; a pause uses the opposite order
         if (holds.isEmpty() || holds.stream().noneMatch(delays)) {
             CompletableFuture<ApplyResult> outcome = Futures.started(proposal);
-            var _ = outcome.whenComplete((_, _) -> leave());
+            var unused = outcome.whenComplete((unused2, unused3) -> leave());
             return outcome;
         }
         leave();
-        return nextEnd(delays).thenCompose(_ -> submit(entry, proposal));
+        return nextEnd(delays).thenCompose(unused -> submit(entry, proposal));
     }
 
     private void leave() {
@@ -159,11 +161,11 @@ public final class WriteBarrier {
         preparesInFlight.incrementAndGet(); // before reading holds; a drain uses the opposite order
         if (holds.isEmpty()) {
             return Futures.started(proposal)
-                    .whenComplete((_, _) -> preparesInFlight.decrementAndGet());
+                    .whenComplete((unused, unused2) -> preparesInFlight.decrementAndGet());
         }
         preparesInFlight.decrementAndGet();
         return holds.stream().allMatch(hold -> hold.cut != null)
-                ? nextEnd(hold -> hold.cut != null).thenCompose(_ -> submitPrepare(proposal))
+                ? nextEnd(hold -> hold.cut != null).thenCompose(unused -> submitPrepare(proposal))
                 : CompletableFuture.failedFuture(
                         RegionErrors.serverIsBusy(Duration.ZERO, "a snapshot is being opened"));
     }
@@ -176,7 +178,8 @@ public final class WriteBarrier {
             case RaftCommand.Write write ->
                     !(write.isRenewal() || write.command() instanceof Command.TransactionCommand);
             case RaftCommand.InEpoch wrapped -> isDelayed(wrapped.command());
-            case RaftCommand.PinCommand _, RaftCommand.Tick _ -> false;
+            case RaftCommand.PinCommand unused -> false;
+            case RaftCommand.Tick unused -> false;
             default -> true;
         };
     }

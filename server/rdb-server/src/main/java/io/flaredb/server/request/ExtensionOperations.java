@@ -113,7 +113,10 @@ final class ExtensionOperations {
                             query);
             case ExtensionOperation.Update update when method == methodOf(update.command()) ->
                     write(scope, request.getRequestId(), update, caller);
-            case ExtensionOperation.Query _, ExtensionOperation.Update _ ->
+            case ExtensionOperation.Query unused ->
+                    throw new IllegalArgumentException(
+                            "the payload is not a request for " + method.name());
+            case ExtensionOperation.Update unused ->
                     throw new IllegalArgumentException(
                             "the payload is not a request for " + method.name());
         };

@@ -20,13 +20,14 @@ sealed interface KeyScope {
         return switch (command) {
             case Command.SingleKey single -> of(single.key());
             case Command.RangeCommand ranged -> new WholeRange(ranged.range());
-            case Command.LeaseCommand _, Command.TransactionCommand _ ->
-                    new Routing(new Keys(command.keys()));
-            case Command.Restore _ -> new Routing(new Keys(command.keys()));
+            case Command.LeaseCommand unused -> new Routing(new Keys(command.keys()));
+            case Command.TransactionCommand unused -> new Routing(new Keys(command.keys()));
+            case Command.Restore unused -> new Routing(new Keys(command.keys()));
             case Command.Extension extension ->
                     new Anchored(extension.namespace().prefix(), List.of());
-            case Command.RawPutAll _, Command.CasBatch _, Command.RejectEndedLease _ ->
-                    new Keys(command.keys());
+            case Command.RawPutAll unused -> new Keys(command.keys());
+            case Command.CasBatch unused -> new Keys(command.keys());
+            case Command.RejectEndedLease unused -> new Keys(command.keys());
         };
     }
 
@@ -35,9 +36,9 @@ sealed interface KeyScope {
         return switch (this) {
             case Keys(var keys) -> keys.isEmpty() ? Bytes.EMPTY : keys.getFirst();
             case WholeRange(var range) -> range.startInclusive();
-            case ScanRange(var range, _) -> range.startInclusive();
+            case ScanRange(var range, var unused) -> range.startInclusive();
             case Routing(var bounds) -> bounds.firstKey();
-            case Anchored(var anchor, _) -> anchor;
+            case Anchored(var anchor, var unused) -> anchor;
         };
     }
 
@@ -46,9 +47,9 @@ sealed interface KeyScope {
         return switch (this) {
             case Keys(var keys) -> keys.stream().allMatch(region::contains);
             case WholeRange(var range) -> range.intersect(region).equals(range);
-            case ScanRange(var range, _) -> range.intersect(region).equals(range);
+            case ScanRange(var range, var unused) -> range.intersect(region).equals(range);
             case Routing(var bounds) -> bounds.isWithin(region);
-            case Anchored(var anchor, _) -> region.contains(anchor);
+            case Anchored(var anchor, var unused) -> region.contains(anchor);
         };
     }
 

@@ -80,7 +80,7 @@ final class KvAuthorizer {
         try {
             return !access.isEnabled()
                     || findDenied(access.privilegesOf(caller), KeyAccess.WRITE, scope) == null;
-        } catch (StatusException _) {
+        } catch (StatusException ignored) {
             return false;
         }
     }
@@ -159,20 +159,18 @@ final class KvAuthorizer {
     private static boolean revealsStoredData(DedupResult result) {
         return !(result instanceof DedupResult.Fenced)
                 && switch (ResponseMapper.resultOf(result)) {
-                    case CommandResult.Written _,
-                            CommandResult.Swapped _,
-                            CommandResult.LeaseEnded _,
-                            CommandResult.LeaseResult _,
-                            CommandResult.TransactionResult _ ->
-                            false;
-                    case CommandResult.Conflict _,
-                            CommandResult.BatchSwapped _,
-                            CommandResult.BatchConflict _,
-                            CommandResult.Incremented _,
-                            CommandResult.NotAnInteger _,
-                            CommandResult.Opaque _,
-                            CommandResult.Overflow _ ->
-                            true;
+                    case CommandResult.Written unused -> false;
+                    case CommandResult.Swapped unused -> false;
+                    case CommandResult.LeaseEnded unused -> false;
+                    case CommandResult.LeaseResult unused -> false;
+                    case CommandResult.TransactionResult unused -> false;
+                    case CommandResult.Conflict unused -> true;
+                    case CommandResult.BatchSwapped unused -> true;
+                    case CommandResult.BatchConflict unused -> true;
+                    case CommandResult.Incremented unused -> true;
+                    case CommandResult.NotAnInteger unused -> true;
+                    case CommandResult.Opaque unused -> true;
+                    case CommandResult.Overflow unused -> true;
                 };
     }
 
@@ -182,7 +180,7 @@ final class KvAuthorizer {
             Privileges privileges,
             KeyAccess needed,
             KeyScope scope) {
-        if (scope instanceof KeyScope.Anchored(_, var accesses)) {
+        if (scope instanceof KeyScope.Anchored(var unused, var accesses)) {
             accesses.forEach(
                     each -> require(method, caller, privileges, each.permission(), each.keys()));
         }
@@ -216,7 +214,8 @@ final class KvAuthorizer {
                 }
                 yield null;
             }
-            case KeyScope.Routing _, KeyScope.Anchored _ -> null;
+            case KeyScope.Routing unused -> null;
+            case KeyScope.Anchored unused -> null;
             case KeyScope.WholeRange whole -> findDenied(privileges, needed, whole.range());
             case KeyScope.ScanRange scan -> findDenied(privileges, needed, scan.range());
         };

@@ -79,7 +79,7 @@ sealed interface KvOperation<R> {
                     scope,
                     retainedBytes,
                     fromMemory,
-                    (region, _) -> read.apply(region),
+                    (region, unused) -> read.apply(region),
                     footprint,
                     null,
                     false);

@@ -100,7 +100,7 @@ final class KvOperations {
                         count(
                                 request,
                                 (data, range) -> data.count(range, COUNT_PAGE_KEYS),
-                                _ -> Footprint.NONE));
+                                unused -> Footprint.NONE));
         register(KvMethod.COMPARE_AND_SWAP, this::compareAndSwap);
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
         register(KvMethod.CAS_PUT, this::casPut);
@@ -123,7 +123,7 @@ final class KvOperations {
     }
 
     private <Q, R> void register(KvMethod<Q, R> method, Function<Q, KvOperation<R>> entry) {
-        entries.put(method, (Q request, CallerIdentity _) -> entry.apply(request));
+        entries.put(method, (Q request, CallerIdentity unused) -> entry.apply(request));
     }
 
     /** Adds an entry that depends on the caller. Call it before {@link #prepare}. */
@@ -153,7 +153,8 @@ final class KvOperations {
                 KeyAccess.WRITE,
                 new Command.RawPut(key, KvRequestValidator.value(request.getValue())),
                 request.getRequestId(),
-                (result, _) -> ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
+                (result, unused) ->
+                        ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
     }
 
     private KvOperation<RawGetResponse> rawGet(RawGetRequest request) {
@@ -162,13 +163,13 @@ final class KvOperations {
         return new Read<>(
                 KeyScope.of(key),
                 key.size(),
-                _ -> {
+                unused -> {
                     Bytes value = isLive ? engine.getFromMemory(key) : null;
                     return value == null ? null : ResponseMapper.rawGet(value);
                 },
                 source.bind(
                         request.getContext(),
-                        (data, _, _) -> ResponseMapper.rawGet(data.get(key))));
+                        (data, unused, unused2) -> ResponseMapper.rawGet(data.get(key))));
     }
 
     private static KvOperation<RawDeleteResponse> rawDelete(RawDeleteRequest request) {
@@ -177,7 +178,7 @@ final class KvOperations {
                 KeyAccess.WRITE,
                 new Command.RawDelete(key),
                 request.getRequestId(),
-                (result, _) ->
+                (result, unused) ->
                         ResponseMapper.written(result, RawDeleteResponse.getDefaultInstance()));
     }
 
@@ -192,7 +193,7 @@ final class KvOperations {
                         null,
                         source.bind(
                                 request.getContext(),
-                                (data, bounds, _) ->
+                                (data, bounds, unused) ->
                                         ResponseMapper.rawScan(
                                                 data.scan(
                                                         new RangeScan(
@@ -212,7 +213,7 @@ final class KvOperations {
                 null,
                 source.bind(
                         request.getContext(),
-                        (data, _, _) ->
+                        (data, unused, unused2) ->
                                 ResponseMapper.rawBatchGet(data.getAll(keys, maxResponseBytes))));
     }
 
@@ -222,7 +223,7 @@ final class KvOperations {
                 KeyAccess.WRITE,
                 new Command.RawPutAll(entries),
                 request.getRequestId(),
-                (result, _) ->
+                (result, unused) ->
                         ResponseMapper.written(result, RawBatchPutResponse.getDefaultInstance()));
     }
 
@@ -267,7 +268,7 @@ final class KvOperations {
                         KvRequestValidator.value(request.getValue()),
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
-                (result, _) -> ResponseMapper.casPut(result));
+                (result, unused) -> ResponseMapper.casPut(result));
     }
 
     private KvOperation<CasIncrementResponse> casIncrement(CasIncrementRequest request) {
@@ -279,7 +280,7 @@ final class KvOperations {
                         request.getDelta(),
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
-                (result, _) -> ResponseMapper.casIncrement(result));
+                (result, unused) -> ResponseMapper.casIncrement(result));
     }
 
     private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
@@ -297,7 +298,7 @@ final class KvOperations {
                         },
                         source.bind(
                                 request.getContext(),
-                                (data, _, time) ->
+                                (data, unused, time) ->
                                         ResponseMapper.casGet(data.getVersioned(key), time)),
                         Footprint.reading(List.of(key)));
         if (!request.hasReservation()) {
@@ -343,7 +344,7 @@ final class KvOperations {
                 null,
                 source.bind(
                         request.getContext(),
-                        (data, _, time) ->
+                        (data, unused, time) ->
                                 ResponseMapper.casBatchGet(
                                         data.getAllVersioned(keys, maxResponseBytes), time)),
                 Footprint.reading(keys));
@@ -356,7 +357,7 @@ final class KvOperations {
                 KeyAccess.WRITE,
                 command.apply(range),
                 request.getRequestId(),
-                (result, _) ->
+                (result, unused) ->
                         ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
     }
 
@@ -371,7 +372,7 @@ final class KvOperations {
                         null,
                         source.bind(
                                 request.getContext(),
-                                (data, bounds, _) ->
+                                (data, bounds, unused) ->
                                         ResponseMapper.count(
                                                 counter.apply(data, range.intersect(bounds)))),
                         footprint.apply(range))

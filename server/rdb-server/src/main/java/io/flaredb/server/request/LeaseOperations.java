@@ -72,7 +72,7 @@ final class LeaseOperations {
         table.register(KvMethod.LEASE_GET, this::get);
         table.register(KvMethod.LEASE_LIST, this::list);
         table.register(KvMethod.LEASE_KEYS, this::keys);
-        table.register(KvMethod.LEASE_RELEASE, (request, _) -> release(request));
+        table.register(KvMethod.LEASE_RELEASE, (request, unused) -> release(request));
     }
 
     private static KvOperation<LeaseGrantResponse> grant(
@@ -89,7 +89,7 @@ final class LeaseOperations {
                         MAX_LEASES_PER_REGION,
                         owner),
                 request.getRequestId(),
-                (result, _) -> ResponseMapper.leaseGrant(result));
+                (result, unused) -> ResponseMapper.leaseGrant(result));
     }
 
     private static Bytes idPrefix(LeaseGrantRequest request) {
@@ -114,7 +114,8 @@ final class LeaseOperations {
                 KeyAccess.WRITE,
                 new Command.RenewLeases(leaseIds, requester(method, caller)),
                 RequestId.getDefaultInstance(),
-                (result, _) -> ResponseMapper.leaseKeepAlive(permitted(method, caller, result)));
+                (result, unused) ->
+                        ResponseMapper.leaseKeepAlive(permitted(method, caller, result)));
     }
 
     private KvOperation<LeaseRevokeResponse> revoke(
@@ -126,7 +127,7 @@ final class LeaseOperations {
                 KeyAccess.WRITE,
                 new Command.RevokeLease(leaseId, requester),
                 request.getRequestId(),
-                (result, _) -> {
+                (result, unused) -> {
                     LeaseRevokeResponse response =
                             ResponseMapper.leaseRevoke(permitted(method, caller, result));
                     if (requester == null && !response.hasLeaseEnded()) {

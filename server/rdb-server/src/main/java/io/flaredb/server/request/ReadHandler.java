@@ -133,13 +133,13 @@ final class ReadHandler {
         }
         Function<RegionPeer, CompletableFuture<?>> delay = read.delay();
         if (delay != null) {
-            readIndex = readIndex.thenCompose(_ -> delay.apply(checked.region()));
+            readIndex = readIndex.thenCompose(unused -> delay.apply(checked.region()));
         }
         if (readIndex.state() == Future.State.SUCCESS) {
             awaitIntents(checked, request, mayBlock);
             return;
         }
-        readIndex.whenComplete((_, failure) -> {
+        readIndex.whenComplete((unused, failure) -> {
             if (failure == null) {
                 awaitIntents(checked, request, false); // this may be a Raft thread
             } else {
@@ -157,7 +157,7 @@ final class ReadHandler {
             return readIndex;
         }
         pool.reserve(retainedBytes);
-        return readIndex.whenComplete((_, _) -> pool.release(retainedBytes));
+        return readIndex.whenComplete((unused, unused2) -> pool.release(retainedBytes));
     }
 
     /** An intent may belong to a transaction that has already committed in another region. */
@@ -172,7 +172,7 @@ final class ReadHandler {
         lockWaits
                 .awaitIntents(
                         checked.transactions(), checked.footprint(), checked.read().retainedBytes())
-                .whenComplete((_, failure) -> {
+                .whenComplete((unused, failure) -> {
                     if (failure == null) {
                         dispatch(checked, request, false);
                     } else {
@@ -252,7 +252,7 @@ final class ReadHandler {
             CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         try {
             respond(checked, request, progress);
-        } catch (BlockedException _) {
+        } catch (BlockedException ignored) {
             retryAfterIntents(checked, request);
         }
     }
@@ -283,7 +283,7 @@ final class ReadHandler {
                         }
                         progress.advance(bytes);
                     });
-        } catch (CancellationException _) {
+        } catch (CancellationException ignored) {
             request.fail(CANCELLED);
             return;
         } catch (BlockedException | ReadPool.PostponedException e) {

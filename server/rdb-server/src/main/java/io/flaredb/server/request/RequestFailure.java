@@ -97,14 +97,17 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
         Throwable cause = unwrap(exception);
         Code code =
                 switch (cause) {
-                    case IllegalArgumentException _ -> Code.INVALID_ARGUMENT;
+                    case IllegalArgumentException unused -> Code.INVALID_ARGUMENT;
                     case RequestDeniedException denied -> denied.code();
                     // A configuration change calls PD only before it starts.
-                    case ChangeRejectedException _, PdException _ -> Code.FAILED_PRECONDITION;
-                    case ChangeFailedException _, ConsistencyCheckException _ -> Code.UNAVAILABLE;
-                    case RaftOutcomeUnknownException _, WriteFailedException _ -> Code.UNKNOWN;
-                    case DataCorruptionException _ -> Code.DATA_LOSS;
-                    case ReadFailedException _ -> {
+                    case ChangeRejectedException unused -> Code.FAILED_PRECONDITION;
+                    case PdException unused -> Code.FAILED_PRECONDITION;
+                    case ChangeFailedException unused -> Code.UNAVAILABLE;
+                    case ConsistencyCheckException unused -> Code.UNAVAILABLE;
+                    case RaftOutcomeUnknownException unused -> Code.UNKNOWN;
+                    case WriteFailedException unused -> Code.UNKNOWN;
+                    case DataCorruptionException unused -> Code.DATA_LOSS;
+                    case ReadFailedException unused -> {
                         if (READ_FAILURE_LOG.isDue()) { // clients retry, so the error repeats
                             log.error("read failed", cause);
                         }

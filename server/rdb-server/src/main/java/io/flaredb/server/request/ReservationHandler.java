@@ -76,8 +76,8 @@ final class ReservationHandler {
                     reservations
                             .enqueue(key, owner, reserve.reservation())
                             .orTimeout(MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS)
-                            .handle((_, _) -> true)
-                            .thenCompose(_ -> claim(region, reserve, owner))
+                            .handle((unused, unused2) -> true)
+                            .thenCompose(unused -> claim(region, reserve, owner))
                             .thenCompose(grant ->
                                     switch (grant) {
                                         case DENIED -> CompletableFuture.completedFuture(false);
@@ -114,7 +114,7 @@ final class ReservationHandler {
                 failingSwap(key),
                 WaitPolicy.DEFAULT,
                 () -> {
-                    var _ = reservations.enqueue(key, owner, update); // it may have expired
+                    var unused = reservations.enqueue(key, owner, update); // it may have expired
                     return CompletableFuture.completedFuture(
                             reservations.claim(key, owner, update.updateId()));
                 });
@@ -142,9 +142,9 @@ final class ReservationHandler {
                                             keys,
                                             read.retainedBytes(),
                                             mayWrite)
-                                    .thenCompose(_ -> awaitEarlierWrites(region, keys));
+                                    .thenCompose(unused -> awaitEarlierWrites(region, keys));
                         })
-                .whenComplete((_, failure) -> {
+                .whenComplete((unused, failure) -> {
                     if (failure == null) {
                         reads.read(target, read, request, false);
                     } else {
@@ -200,8 +200,8 @@ final class ReservationHandler {
                         region.epochVersion(),
                         WriteAdmission.UNBATCHED,
                         null,
-                        _ -> true)
-                .exceptionally(_ -> true);
+                        unused -> true)
+                .exceptionally(unused -> true);
     }
 
     /**

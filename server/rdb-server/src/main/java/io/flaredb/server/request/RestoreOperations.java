@@ -67,7 +67,7 @@ final class RestoreOperations {
     private KvOperation<ExportExtensionsResponse> exportExtensions(
             ExportExtensionsRequest request, CallerIdentity caller) {
         authorizer.requireClusterAdmin(KvMethod.EXPORT_EXTENSIONS.name(), caller);
-        var _ = regionOf(request.getContext());
+        var unused = regionOf(request.getContext());
         if (request.getContext().getSnapshotTimestamp() == 0) {
             throw new IllegalArgumentException(
                     "snapshot_timestamp is 0; an export must name a snapshot");
@@ -81,7 +81,7 @@ final class RestoreOperations {
                 new ReadSource(engine)
                         .bind(
                                 request.getContext(),
-                                (data, range, _) ->
+                                (data, range, unused2) ->
                                         exportPage(
                                                 data,
                                                 new KeyRange(start, range.endExclusive()),
@@ -171,7 +171,7 @@ final class RestoreOperations {
                 KeyAccess.WRITE,
                 new Command.Restore(request.getAttempt(), step),
                 RequestId.getDefaultInstance(),
-                (_, _) -> {
+                (unused, unused2) -> {
                     loadedBytes.increment(sizeBytes);
                     if (arguments != null) {
                         authorizer.audit(KvMethod.RESTORE_REGION, caller, arguments);

@@ -39,8 +39,8 @@ import java.util.function.Function;
 /** The entries of {@link KvOperations} for CAS batches, transactions and the two-phase commit. */
 record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer authorizer) {
     void addTo(KvOperations table) {
-        table.register(KvMethod.CAS_BATCH, (request, _) -> batch(request));
-        table.register(KvMethod.COMMIT, (request, _) -> commit(request));
+        table.register(KvMethod.CAS_BATCH, (request, unused) -> batch(request));
+        table.register(KvMethod.COMMIT, (request, unused) -> commit(request));
         registerForNodes(table, KvMethod.TXN_PREPARE, this::prepare);
         registerForNodes(table, KvMethod.TXN_FINISH, TransactionOperations::finish);
         registerForNodes(table, KvMethod.TXN_STATUS, this::status);
@@ -97,9 +97,11 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
 
     private static KeyAccess permissionFor(CasStep step) {
         return switch (step) {
-            case CasStep.Check _ -> KeyAccess.READ;
-            case CasStep.Put _, CasStep.Remove _ -> KeyAccess.WRITE;
-            case CasStep.Swap _, CasStep.Delete _ -> KeyAccess.READ_WRITE;
+            case CasStep.Check unused -> KeyAccess.READ;
+            case CasStep.Put unused -> KeyAccess.WRITE;
+            case CasStep.Remove unused -> KeyAccess.WRITE;
+            case CasStep.Swap unused -> KeyAccess.READ_WRITE;
+            case CasStep.Delete unused -> KeyAccess.READ_WRITE;
         };
     }
 
@@ -146,7 +148,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 RequestId.getDefaultInstance(),
                 writer ->
                         writer.write(finish)
-                                .thenApply(_ -> TxnFinishResponse.getDefaultInstance()));
+                                .thenApply(unused -> TxnFinishResponse.getDefaultInstance()));
     }
 
     private KvOperation<TxnStatusResponse> status(TxnStatusRequest request) {

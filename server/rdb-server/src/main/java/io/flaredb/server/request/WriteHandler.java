@@ -149,7 +149,7 @@ final class WriteHandler {
                                 command,
                                 id,
                                 0,
-                                (result, _) -> result);
+                                (result, unused) -> result);
                 if (reservations.losesToReservation(region, command, policy)) {
                     return CompletableFuture.completedFuture(Vote.CONFLICT.result());
                 }
@@ -233,7 +233,9 @@ final class WriteHandler {
         KvOperation.ResponseFactory<R> response = write.response();
         long updateId = write.updateId();
         if (updateId == 0
-                || !(write.command() instanceof Command.CompareAndSwap(Bytes key, _, _, _))) {
+                || !(write.command()
+                        instanceof
+                        Command.CompareAndSwap(Bytes key, var unused, var unused2, var unused3))) {
             return response;
         }
         return (result, context) -> {
@@ -327,8 +329,8 @@ final class WriteHandler {
                     throw RegionErrors.sessionExpired(minSessionStartMillis);
             case ApplyResult.Completed(DedupResult result) -> result;
             case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
-            case ApplyResult.Blocked _ -> throw new BlockedException();
-            case ApplyResult.Batch _, ApplyResult.Done _, ApplyResult.WrongRange _ ->
+            case ApplyResult.Blocked unused -> throw new BlockedException();
+            default ->
                     throw new IllegalStateException(
                             "unexpected result of a client command: " + applied);
         };

@@ -102,7 +102,7 @@ public final class RegionService extends FlareRegionImplBase {
                     RegionPeer region = router.leader(request.getContext());
                     return confChanges
                             .transferLeader(region, request.getStoreId())
-                            .thenApply(_ -> TransferLeaderResponse.getDefaultInstance());
+                            .thenApply(unused -> TransferLeaderResponse.getDefaultInstance());
                 });
     }
 
@@ -183,7 +183,7 @@ public final class RegionService extends FlareRegionImplBase {
                                         new RegionId(request.getRegionId()),
                                         request.getPeer(),
                                         request.getIndex())
-                                .thenApply(_ -> FlushReplicaResponse.getDefaultInstance()));
+                                .thenApply(unused -> FlushReplicaResponse.getDefaultInstance()));
     }
 
     @Override
@@ -301,7 +301,7 @@ public final class RegionService extends FlareRegionImplBase {
                                         request.getPeer(),
                                         request.getLeaderStoreId(),
                                         request.getApproximateSizeBytes())
-                                .thenApply(_ -> CreateReplicaResponse.getDefaultInstance()));
+                                .thenApply(unused -> CreateReplicaResponse.getDefaultInstance()));
     }
 
     @Override
@@ -314,7 +314,7 @@ public final class RegionService extends FlareRegionImplBase {
                 null,
                 () ->
                         verifier.remove(request.getRegion(), request.getPeer())
-                                .thenApply(_ -> DestroyReplicaResponse.getDefaultInstance()));
+                                .thenApply(unused -> DestroyReplicaResponse.getDefaultInstance()));
     }
 
     @Override

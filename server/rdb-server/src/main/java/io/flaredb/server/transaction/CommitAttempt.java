@@ -87,8 +87,8 @@ final class CommitAttempt {
                 .proposer()
                 .barrier()
                 .whenOpen()
-                .thenCompose(_ -> locateAfter(local))
-                .thenCompose(_ ->
+                .thenCompose(unused -> locateAfter(local))
+                .thenCompose(unused ->
                         tryParallel && !unprepared.isEmpty() && !table.blocks(Footprint.of(part))
                                 ? prepareInParallel(part)
                                 : prepareAnchor(part, WaitPolicy.HeldLocks.NONE)
@@ -148,8 +148,8 @@ final class CommitAttempt {
         }
         return CompletableFuture.allOf(
                         votes.stream().map(PendingVote::vote).toArray(CompletableFuture<?>[]::new))
-                .handle((_, _) -> true)
-                .thenCompose(_ -> {
+                .handle((unused, unused2) -> true)
+                .thenCompose(unused -> {
                     // Another leader could have told a participant that the transaction is absent.
                     tenure.checkIsCurrent();
                     return countAll(votes);
@@ -253,7 +253,7 @@ final class CommitAttempt {
         participants.removeLast();
         unprepared.clear();
         return locateAfter(prepared)
-                .thenCompose(_ ->
+                .thenCompose(unused ->
                         failed.equals(unprepared.peek())
                                 ? CompletableFuture.failedFuture(failure)
                                 : prepareAfter(prepared));
@@ -296,7 +296,7 @@ final class CommitAttempt {
         // A decision with an unknown outcome may still precede the abort in the log.
         return decision == null
                 ? cluster.finish(participants, id, false)
-                : aborted.thenCompose(_ ->
+                : aborted.thenCompose(unused ->
                         cluster.finish(
                                 table.stateOf(id) == TransactionTable.State.ABSENT
                                         ? participants
@@ -312,14 +312,14 @@ final class CommitAttempt {
     private static RuntimeException withoutEffect(Throwable cause) {
         String reason = "cannot prepare the transaction: " + cause.getMessage();
         return switch (cause) {
-            case InvalidRequestException _ -> new IllegalArgumentException(reason);
-            case RequestRejectedException _ -> RegionErrors.storeNotWritable(reason);
-            case FlareDbException _,
-                    CrossRegionException _,
-                    RaftOutcomeUnknownException _,
-                    SessionExpiredException _,
-                    ReservedException _ ->
+            case InvalidRequestException unused -> new IllegalArgumentException(reason);
+            case RequestRejectedException unused -> RegionErrors.storeNotWritable(reason);
+            case FlareDbException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
+            case CrossRegionException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
+            case RaftOutcomeUnknownException unused ->
                     RegionErrors.serverIsBusy(Duration.ZERO, reason);
+            case SessionExpiredException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
+            case ReservedException unused -> RegionErrors.serverIsBusy(Duration.ZERO, reason);
             default -> new CompletionException(cause);
         };
     }

@@ -40,14 +40,15 @@ final class FinishBatcher {
             TransactionTable table, Supplier<CompletableFuture<R>> proposal) {
         if (!isScheduled) {
             try {
-                var _ = timer.schedule(this::flushAll, MAX_DELAY.toNanos(), TimeUnit.NANOSECONDS);
+                var unused =
+                        timer.schedule(this::flushAll, MAX_DELAY.toNanos(), TimeUnit.NANOSECONDS);
             } catch (RejectedExecutionException closed) {
                 throw RegionErrors.serverIsBusy();
             }
             isScheduled = true;
         }
-        return due.computeIfAbsent(table, _ -> new CompletableFuture<>())
-                .thenCompose(_ -> proposal.get());
+        return due.computeIfAbsent(table, unused -> new CompletableFuture<>())
+                .thenCompose(unused -> proposal.get());
     }
 
     void flush(TransactionTable table) {

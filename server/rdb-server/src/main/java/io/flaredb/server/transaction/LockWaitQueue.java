@@ -199,7 +199,7 @@ public final class LockWaitQueue {
         if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(read))) {
             read.granted().completeExceptionally(new BlockedException());
         }
-        return read.granted().whenComplete((_, _) -> memory.release(waitingBytes));
+        return read.granted().whenComplete((unused, unused2) -> memory.release(waitingBytes));
     }
 
     private <R> CompletableFuture<R> enqueue(
@@ -222,18 +222,18 @@ public final class LockWaitQueue {
         if (reserved == null) {
             return CompletableFuture.failedFuture(new BlockedException());
         }
-        var _ = waiter.removed.thenRun(() -> reserved.release(sizeBytes));
+        var unused = waiter.removed.thenRun(() -> reserved.release(sizeBytes));
         if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(waiter))) {
             waiter.reject();
         }
-        return waiter.result.whenComplete((_, _) ->
+        return waiter.result.whenComplete((unused2, unused3) ->
                 waitTime.record(nanoClock.getAsLong() - waiter.startNanos, TimeUnit.NANOSECONDS));
     }
 
     private RegionWaitQueue queueOf(TransactionTable table) {
         return queues.computeIfAbsent(
                 table,
-                _ ->
+                unused ->
                         new RegionWaitQueue(
                                 table,
                                 new ReadReservations(),

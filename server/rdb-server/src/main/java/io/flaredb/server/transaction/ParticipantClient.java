@@ -66,7 +66,7 @@ final class ParticipantClient {
                         !suspects.contains(region)
                                 ? CompletableFuture.completedFuture(region)
                                 : status(key, NO_TRANSACTION)
-                                        .thenApply(_ -> {
+                                        .thenApply(unused -> {
                                             suspects.remove(region);
                                             return region;
                                         }));
@@ -80,7 +80,7 @@ final class ParticipantClient {
     CompletableFuture<Long> timestamp() {
         return cluster.get()
                 .timestamps(1, Deadline.after(TIMEOUT))
-                .whenComplete((_, failure) -> isOracleSuspect = failure != null)
+                .whenComplete((unused, failure) -> isOracleSuspect = failure != null)
                 .thenApply(TimestampRange::first);
     }
 
@@ -110,7 +110,7 @@ final class ParticipantClient {
                                     Deadline.after(timeout));
             if (local.isPresent()) {
                 return local.get()
-                        .exceptionally(_ -> {
+                        .exceptionally(unused -> {
                             throw RegionErrors
                                     .serverIsBusy(); // the attempt in key order classifies it
                         })
@@ -119,7 +119,7 @@ final class ParticipantClient {
         }
         return cluster.get()
                 .sendToRange(KvMethod.TXN_PREPARE, request.build(), region, Deadline.after(timeout))
-                .whenComplete((_, failure) -> {
+                .whenComplete((unused, failure) -> {
                     if (failure != null
                             && !(Futures.unwrap(failure) instanceof CrossRegionException)) {
                         suspects.add(region);

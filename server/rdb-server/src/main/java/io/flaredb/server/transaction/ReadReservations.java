@@ -85,7 +85,8 @@ final class ReadReservations {
             return;
         }
         Reservation reservation =
-                byPriority.computeIfAbsent(priority.getTimestamp(), _ -> new Reservation(budget));
+                byPriority.computeIfAbsent(
+                        priority.getTimestamp(), unused -> new Reservation(budget));
         int sizeBytes = readBytes + READ_OVERHEAD_BYTES;
         if (reservation.budget.tryAcquire(sizeBytes)) {
             reservation.sizeBytes += sizeBytes;

@@ -121,7 +121,7 @@ final class RegionWaitQueue {
     /** Any thread. */
     private void wake() {
         if (wakeScheduled.compareAndSet(false, true)) {
-            var _ = tryExecute(thread, this::runPass);
+            var unused = tryExecute(thread, this::runPass);
         }
     }
 

@@ -185,7 +185,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                                 plan.priority() == 0,
                                 loop.scheduler().nanoTime(),
                                 outcome))
-                .whenComplete((_, failure) -> {
+                .whenComplete((unused, failure) -> {
                     reserved.release(retainedBytes);
                     if (failure != null) {
                         outcome.completeExceptionally(failure);
@@ -249,7 +249,7 @@ public final class TransactionCoordinator implements AutoCloseable {
         }
         CompletableFuture<Long> priority =
                 plan.priority() == 0
-                        ? cluster.timestamp().exceptionally(_ -> first)
+                        ? cluster.timestamp().exceptionally(unused -> first)
                         : CompletableFuture.completedFuture(plan.priority());
         Executor later =
                 task ->
@@ -265,8 +265,10 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     private Counter counterOf(@Nullable CommandResult result) {
         return switch (result) {
-            case CommandResult.Committed _, CommandResult.BatchSwapped _ -> committed;
-            case CommandResult.Aborted _, CommandResult.BatchConflict _ -> conflicts;
+            case CommandResult.Committed unused -> committed;
+            case CommandResult.BatchSwapped unused -> committed;
+            case CommandResult.Aborted unused -> conflicts;
+            case CommandResult.BatchConflict unused -> conflicts;
             case null, default -> failed;
         };
     }

@@ -164,7 +164,7 @@ final class TransactionRecovery {
             enter(
                     commit ? State.COMMITTING : State.ABORTING,
                     propose(region, new Command.Finish(part.id(), commit)),
-                    _ -> {
+                    unused -> {
                         recovered.increment();
                         finish(true);
                     });

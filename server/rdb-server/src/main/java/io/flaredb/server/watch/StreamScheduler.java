@@ -76,7 +76,7 @@ public final class StreamScheduler<S> {
         sending.merge(
                 stream,
                 new Unsent(sizeBytes, System.nanoTime()),
-                (earlier, _) -> new Unsent(earlier.sizeBytes + sizeBytes, earlier.sinceNanos));
+                (earlier, unused) -> new Unsent(earlier.sizeBytes + sizeBytes, earlier.sinceNanos));
     }
 
     public long unsentBytes(S stream) {

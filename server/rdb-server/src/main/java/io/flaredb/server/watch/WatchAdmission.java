@@ -105,7 +105,7 @@ public final class WatchAdmission {
         count -= slots;
         if (caller.kind() == CallerIdentity.Kind.USER) {
             countByUser.computeIfPresent(
-                    caller.name(), (_, own) -> own == slots ? null : own - slots);
+                    caller.name(), (unused, own) -> own == slots ? null : own - slots);
         }
     }
 

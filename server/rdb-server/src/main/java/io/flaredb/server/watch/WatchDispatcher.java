@@ -102,9 +102,10 @@ final class WatchDispatcher {
             WatchSink sink) {
         Stream stream = new Stream(subscription, sink);
         loop.execute(() -> streams.add(stream));
-        var _ =
+        var unused =
                 readable.whenCompleteAsync(
-                        (_, failure) -> stream.run(() -> stream.establish(tenure, failure)), loop);
+                        (unused2, failure) -> stream.run(() -> stream.establish(tenure, failure)),
+                        loop);
         return stream;
     }
 
@@ -131,7 +132,7 @@ final class WatchDispatcher {
 
     private void load(CatchUpReader<Stream, HistoryPosition, HistoryEvent>.Read read) {
         var first = read.first().backlog();
-        var _ =
+        var unused =
                 pages.read(
                                 read.first().history().peer(),
                                 new CatchUpReader.Backlog<>(
@@ -428,7 +429,7 @@ final class WatchDispatcher {
                 return;
             }
             scans++;
-            var _ =
+            var unused =
                     pages.read(current.region().peer(), current.beginScan(), responseBytes())
                             .whenCompleteAsync(
                                     (page, error) -> {

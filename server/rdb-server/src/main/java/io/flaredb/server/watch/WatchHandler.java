@@ -139,10 +139,10 @@ public final class WatchHandler implements AutoCloseable {
         CompletableFuture<?> readable =
                 CompletableFuture.completedFuture(peer)
                         .thenCompose(this::markWatched)
-                        .thenCompose(_ -> peer.readIndex(Consistency.READ_INDEX));
+                        .thenCompose(unused -> peer.readIndex(Consistency.READ_INDEX));
         if (subscription.position() == null) { // a new watch starts after every acknowledged commit
             readable =
-                    readable.thenCompose(_ ->
+                    readable.thenCompose(unused ->
                             lockWaits.awaitIntents(
                                     peer.stateMachine().transactions(),
                                     Footprint.reading(subscription.range()),
@@ -157,8 +157,9 @@ public final class WatchHandler implements AutoCloseable {
             return CompletableFuture.completedFuture(null);
         }
         CompletableFuture<?> proposal =
-                marking.computeIfAbsent(peer, _ -> peer.propose(new RaftCommand.MarkWatched()));
-        return proposal.handle((_, failure) -> {
+                marking.computeIfAbsent(
+                        peer, unused -> peer.propose(new RaftCommand.MarkWatched()));
+        return proposal.handle((unused, failure) -> {
             marking.remove(peer, proposal);
             if (failure != null) { // the entry is idempotent, so its outcome does not matter
                 peer.checkIsLeader();

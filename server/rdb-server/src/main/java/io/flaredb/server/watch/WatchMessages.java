@@ -44,7 +44,7 @@ final class WatchMessages {
                                     expire.version(),
                                     after)
                             .build();
-            case KvChange.DeleteRange _ ->
+            case KvChange.DeleteRange unused ->
                     throw new IllegalArgumentException("a range deletion is not an event");
         };
     }

@@ -16,7 +16,7 @@ class ExpensiveWriteLimiterTest {
     @Test
     void userWaitsForItsSlowWriteAndThenForTheSameTimeAgain() {
         CompletableFuture<Boolean> slow = new CompletableFuture<>();
-        var _ = limiter.start("a", () -> slow);
+        var unused = limiter.start("a", () -> slow);
 
         assertThatThrownBy(() -> write("a")).isInstanceOf(RegionException.class);
         assertThat(write("b")).isTrue();

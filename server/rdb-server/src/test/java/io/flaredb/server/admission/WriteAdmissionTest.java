@@ -30,7 +30,7 @@ class WriteAdmissionTest {
 
     @Test
     void finishesATransactionWhilePausedWritesFillTheBudget(@TempDir Path dataDir) {
-        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
+        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, unused -> {});
                 WriteThrottle throttle =
                         new WriteThrottle(
                                 TaskScheduler.SYSTEM,

@@ -72,7 +72,7 @@ class ConfChangeCoordinatorTest {
         resultOf(changes.transferLeader(region, own)); // already the leader
         List<Throwable> rejections = new CopyOnWriteArrayList<>();
         admin.onCreate =
-                (_, _) ->
+                (unused, unused2) ->
                         rejections.add(
                                 catchThrowable(
                                         () -> resultOf(changes.transferLeader(region, own))));

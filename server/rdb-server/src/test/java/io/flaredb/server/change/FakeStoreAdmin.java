@@ -15,7 +15,7 @@ import java.util.function.BiConsumer;
 final class FakeStoreAdmin implements StoreAdminClient {
     final List<Peer> created = new CopyOnWriteArrayList<>();
     final List<Peer> destroyed = new CopyOnWriteArrayList<>();
-    volatile BiConsumer<Region, Peer> onCreate = (_, _) -> {};
+    volatile BiConsumer<Region, Peer> onCreate = (unused, unused2) -> {};
     volatile GetMembershipResponse view = GetMembershipResponse.getDefaultInstance();
 
     /** Returns a coordinator that calls this client, and allocates only one peer ID. */

@@ -89,7 +89,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
                             locked.complete(true);
                             return Futures.completeOn(context.loop, unlock);
                         })
-                .whenComplete((_, _) -> locked.complete(false));
+                .whenComplete((unused, unused2) -> locked.complete(false));
         return locked.join();
     }
 
@@ -273,7 +273,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
 
     @Test
     void stoppingLeaderAbandonsAJoiningReplicaAndTransfersItsLeadership() {
-        var _ = beginAddingReplica();
+        var unused = beginAddingReplica();
         RegionPeer stopping = leader(LEFT);
 
         nodeOf(stopping).drain();
@@ -298,7 +298,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
 
     @Test
     void abandonedJoiningReplicaDoesNotBlockTheChild() {
-        var _ = beginAddingReplica();
+        var unused = beginAddingReplica();
         stop(1);
         long child = split();
         stores.snapshots().release();
@@ -474,7 +474,7 @@ class SplitAndMergeFaultTest extends SplitAndMergeFixture {
         for (long region : List.of(LEFT, child)) {
             lead(region, 2);
             lead(region, 3);
-            onLeader(region, leader -> leader.group().snapshot().thenApply(_ -> true).join());
+            onLeader(region, leader -> leader.group().snapshot().thenApply(unused -> true).join());
             onLeader(region, leader -> resultOf(nodeOf(leader).confChanges().addPeer(leader, 4)));
         }
         lead(LEFT, 4);

@@ -150,7 +150,7 @@ abstract class SplitAndMergeFixture {
                         .orElseThrow()
                         .group()
                         .snapshot()
-                        .exceptionally(_ -> null)
+                        .exceptionally(unused -> null)
                         .join();
                 return stores.node(store).engine().replicas().log(new RegionId(region)).firstIndex()
                         > index + 1;

@@ -61,7 +61,7 @@ class StoreCompactorTest {
             RaftHost host =
                     Reflection.newProxy(
                             RaftHost.class,
-                            (_, _, _) -> {
+                            (unused, unused2, unused3) -> {
                                 checksAtCompaction.complete(checks.get());
                                 return CompletableFuture.completedFuture(true);
                             });

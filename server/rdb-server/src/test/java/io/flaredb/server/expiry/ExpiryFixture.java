@@ -101,7 +101,7 @@ final class ExpiryFixture implements AutoCloseable {
         for (long left = millis; left > 0; left -= 1_000) {
             for (long id : storeIds) {
                 clocksOf(id).nanos().addAndGet(Math.min(left, 1_000) * 1_000_000);
-                var _ = peer(id).clock().nowMillis(); // takes a sample
+                var unused = peer(id).clock().nowMillis(); // takes a sample
             }
         }
     }
@@ -111,7 +111,7 @@ final class ExpiryFixture implements AutoCloseable {
         for (long id : ids) {
             clocksOf(id).wallOffsetMillis().addAndGet(by.toMillis());
             clocksOf(id).nanos().addAndGet(by.toNanos());
-            var _ = peer(id).clock().nowMillis();
+            var unused = peer(id).clock().nowMillis();
         }
     }
 

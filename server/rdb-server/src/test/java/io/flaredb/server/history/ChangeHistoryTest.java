@@ -54,7 +54,7 @@ class ChangeHistoryTest {
                         Duration.ofHours(1),
                         () -> 0,
                         ServerEnvironment.DEFAULT.newMetricGroup(),
-                        _ -> {});
+                        unused -> {});
     }
 
     @AfterEach

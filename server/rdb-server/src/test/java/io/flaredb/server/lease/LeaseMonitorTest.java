@@ -67,7 +67,7 @@ class LeaseMonitorTest {
                     LeaseStatus.newBuilder()
                             .setTtlMs(ended.contains(id) ? 0 : 60_000)
                             .setRemainingMs(remainingMillis);
-            return delivery.thenApply(_ -> status.build());
+            return delivery.thenApply(unused -> status.build());
         }
     }
 
@@ -84,7 +84,7 @@ class LeaseMonitorTest {
                         dataDir,
                         StoreOptions.defaults()
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20)),
-                        _ -> {});
+                        unused -> {});
         node.join(pd, leases, "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
@@ -205,7 +205,7 @@ class LeaseMonitorTest {
         var write = attach(KEY, LEASE);
         leases.delivery = CompletableFuture.completedFuture(null);
         // These requests exhaust the largest budget while they wait for the write.
-        var releases = IntStream.range(0, 17_000).mapToObj(_ -> startRelease(LEASE)).toList();
+        var releases = IntStream.range(0, 17_000).mapToObj(unused -> startRelease(LEASE)).toList();
         releases.forEach(CompletableFuture::join);
         assertThat(releases.getLast().join().getRegionError().hasServerIsBusy()).isTrue();
         delayed.complete(null);
@@ -289,7 +289,7 @@ class LeaseMonitorTest {
                             node.engine(),
                             lookup,
                             ServerEnvironment.DEFAULT.newMetricGroup(),
-                            _ -> {},
+                            unused -> {},
                             budgetBytes)) {
                 await().until(() -> monitor.release(region, LEASE, Consistency.READ_INDEX).join());
                 List<KeyRange> readable =
@@ -322,7 +322,7 @@ class LeaseMonitorTest {
                         node.engine(),
                         new LeaseLookup(node::cluster),
                         ServerEnvironment.DEFAULT.newMetricGroup(),
-                        _ -> {})) {
+                        unused -> {})) {
             ScanPage<Bytes> first = monitor.keys(LEASE, List.of(region.range()));
 
             assertThat(first.entries()).isEmpty();

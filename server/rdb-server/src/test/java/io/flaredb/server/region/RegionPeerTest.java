@@ -66,9 +66,9 @@ class RegionPeerTest {
                                 Duration.ofHours(1),
                                 () -> 0,
                                 ServerEnvironment.DEFAULT.newMetricGroup(),
-                                _ -> {}),
+                                unused -> {}),
                         new SessionCache(0),
-                        _ -> {});
+                        unused -> {});
     }
 
     @AfterEach

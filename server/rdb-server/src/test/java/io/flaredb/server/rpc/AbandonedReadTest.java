@@ -75,6 +75,10 @@ class AbandonedReadTest {
 
     private ServerCommandStream stream(FakeCall<BatchCommandsResponse> call) {
         return new ServerCommandStream(
-                store.node().handler(), call, Runnable::run, new ResponseMemoryBudget(1), _ -> {});
+                store.node().handler(),
+                call,
+                Runnable::run,
+                new ResponseMemoryBudget(1),
+                unused -> {});
     }
 }

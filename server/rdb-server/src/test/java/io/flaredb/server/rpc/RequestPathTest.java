@@ -103,7 +103,7 @@ class RequestPathTest {
         StoreOptions options =
                 TestStores.DEFAULTS.withEnvironment(
                         tls.withAccessControl(access).withMeterRegistry(meters));
-        store = new GrpcStoreFixture(dataDir, options, ReadLimits.DEFAULT, _ -> {});
+        store = new GrpcStoreFixture(dataDir, options, ReadLimits.DEFAULT, unused -> {});
         grantOnly(KEY, Permission.PERMISSION_READ, Permission.PERMISSION_WRITE);
     }
 
@@ -362,7 +362,7 @@ class RequestPathTest {
                         FlareKvGrpc.getBatchCommandsMethod(),
                         CallOptions.DEFAULT,
                         message.build())
-                .forEachRemaining(_ -> {});
+                .forEachRemaining(unused -> {});
 
         assertThat(store.node().engine().appliedIndex(region)).isEqualTo(before + 1);
     }

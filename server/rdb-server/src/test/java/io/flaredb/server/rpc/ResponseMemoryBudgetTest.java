@@ -32,7 +32,7 @@ class ResponseMemoryBudgetTest {
 
     @BeforeEach
     void open() {
-        node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
+        node = StoreNode.open(dataDir, TestStores.DEFAULTS, unused -> {});
         slowStream = stream(slow);
         other = stream(new FakeCall<>());
     }
@@ -43,7 +43,7 @@ class ResponseMemoryBudgetTest {
     }
 
     private ServerCommandStream stream(FakeCall<BatchCommandsResponse> out) {
-        return new ServerCommandStream(node.handler(), out, Runnable::run, budget, _ -> {});
+        return new ServerCommandStream(node.handler(), out, Runnable::run, budget, unused -> {});
     }
 
     private static BatchResponse large() {

@@ -51,7 +51,7 @@ class WriteBacklogTest {
 
     @BeforeEach
     void start() {
-        store = new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, _ -> {});
+        store = new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, unused -> {});
     }
 
     @AfterEach

@@ -41,7 +41,7 @@ class PreparerTest {
 
     @BeforeEach
     void start(@TempDir Path dataDir) {
-        node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
+        node = StoreNode.open(dataDir, TestStores.DEFAULTS, unused -> {});
         node.join(
                 FakePdClient.ofKeysFrom(ByteString.copyFromUtf8("a")),
                 FakeClusterClient.of(node),
@@ -76,8 +76,8 @@ class PreparerTest {
                         false);
         write(part);
         var matched = new CommandResult.Prepared(true, List.of(), List.of());
-        return new Preparer(node.engine(), readTasks::add, () -> nanos += 100_000_000, _ -> {})
-                .prepare(region, part, _ -> CompletableFuture.completedFuture(matched));
+        return new Preparer(node.engine(), readTasks::add, () -> nanos += 100_000_000, unused -> {})
+                .prepare(region, part, unused -> CompletableFuture.completedFuture(matched));
     }
 
     @Test

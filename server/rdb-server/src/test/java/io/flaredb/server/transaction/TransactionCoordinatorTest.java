@@ -60,7 +60,7 @@ class TransactionCoordinatorTest {
 
     @Test
     void hedgedRequestJoinsTheAttemptOnlyWhileItRuns(@TempDir Path dataDir) {
-        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, _ -> {});
+        try (StoreNode node = StoreNode.open(dataDir, TestStores.DEFAULTS, unused -> {});
                 ReadPool reads = new ReadPool(TaskScheduler.SYSTEM, ReadLimits.DEFAULT);
                 TransactionCoordinator coordinator =
                         new TransactionCoordinator(
@@ -70,7 +70,7 @@ class TransactionCoordinatorTest {
                                 node::regions,
                                 node::cluster,
                                 ServerEnvironment.DEFAULT.newMetricGroup(),
-                                _ -> {})) {
+                                unused -> {})) {
             node.join(
                     FakePdClient.ofKeysFrom(ByteString.EMPTY),
                     FakeClusterClient.of(node),
@@ -91,7 +91,7 @@ class TransactionCoordinatorTest {
             writer.result().completeExceptionally(RegionErrors.serverIsBusy());
             assertThat(List.of(first, hedged))
                     .allMatch(CompletableFuture::isCompletedExceptionally);
-            var _ = coordinator.commit(PLAN, 1, writer);
+            var unused = coordinator.commit(PLAN, 1, writer);
             assertThat(writer.commands()).hasSize(2).doesNotHaveDuplicates();
         }
     }

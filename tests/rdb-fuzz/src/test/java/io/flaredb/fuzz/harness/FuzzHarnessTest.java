@@ -30,9 +30,9 @@ class FuzzHarnessTest {
     void writeListenerThatFollowsTheShutdownIsNoFinding() {
         EventExecutor loop = new DefaultEventExecutor();
         Promise<Boolean> write = loop.<Boolean>newPromise().setSuccess(true);
-        var _ = loop.shutdownGracefully(0, 0, TimeUnit.SECONDS).syncUninterruptibly();
+        var unused = loop.shutdownGracefully(0, 0, TimeUnit.SECONDS).syncUninterruptibly();
 
-        var _ = write.addListener(_ -> {});
+        var unused2 = write.addListener(unused3 -> {});
 
         assertThatNoException().isThrownBy(harness::close);
     }

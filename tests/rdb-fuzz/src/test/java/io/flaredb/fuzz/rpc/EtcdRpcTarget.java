@@ -101,7 +101,8 @@ public class EtcdRpcTarget extends StoreRpcTarget {
         boolean mayWait = WAITING.contains(nameOf(method));
         checkEtcdStatus(
                 method,
-                client().call(method, requests, mayWait ? MAX_WAIT : TIMEOUT, _ -> true).status(),
+                client().call(method, requests, mayWait ? MAX_WAIT : TIMEOUT, unused -> true)
+                        .status(),
                 mayWait);
         checkServing();
     }
@@ -132,7 +133,7 @@ public class EtcdRpcTarget extends StoreRpcTarget {
                 MaintenanceGrpc.newBlockingStub(client().channel()).withDeadlineAfter(TIMEOUT);
         for (AlarmMember alarm :
                 maintenance.alarm(AlarmRequest.getDefaultInstance()).getAlarmsList()) {
-            var _ =
+            var unused =
                     maintenance.alarm(
                             AlarmRequest.newBuilder()
                                     .setAction(AlarmRequest.AlarmAction.DEACTIVATE)
@@ -150,7 +151,7 @@ public class EtcdRpcTarget extends StoreRpcTarget {
                                                 .build()
                                                 .toByteArray()),
                                 TIMEOUT,
-                                _ -> true)
+                                unused -> true)
                         .status();
         if (!grant.isOk()
                 && grant.getCode() != Status.Code.FAILED_PRECONDITION) { // the lease may exist

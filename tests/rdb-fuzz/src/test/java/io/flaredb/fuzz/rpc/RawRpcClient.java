@@ -108,7 +108,7 @@ final class RawRpcClient implements AutoCloseable {
                         CallOptions.DEFAULT.withDeadlineAfter(timeout),
                         request);
         try {
-            var _ = call.read();
+            var unused = call.read();
             return Status.OK;
         } catch (StatusException e) {
             return e.getStatus();

@@ -125,7 +125,8 @@ class NodeFailoverIT {
 
     private static CompletableFuture<Long> millisUntil(
             CompletableFuture<?> operation, long fromNanos) {
-        return operation.thenApply(_ -> Duration.ofNanos(System.nanoTime() - fromNanos).toMillis());
+        return operation.thenApply(
+                unused -> Duration.ofNanos(System.nanoTime() - fromNanos).toMillis());
     }
 
     /**

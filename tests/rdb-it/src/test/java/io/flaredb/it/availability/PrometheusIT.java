@@ -156,7 +156,7 @@ class PrometheusIT {
         for (JsonElement panel : dashboard.getAsJsonArray("panels")) {
             JsonArray targets = panel.getAsJsonObject().getAsJsonArray("targets");
             for (JsonElement target : Objects.requireNonNullElseGet(targets, JsonArray::new)) {
-                var _ =
+                var unused =
                         query(
                                 target.getAsJsonObject()
                                         .get("expr")

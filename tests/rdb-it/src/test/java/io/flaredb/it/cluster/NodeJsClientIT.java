@@ -102,7 +102,7 @@ class NodeJsClientIT {
         }
         Files.createSymbolicLink(
                 directory.resolve("protocol"), Installation.root().resolve("protocol"));
-        var _ =
+        var unused =
                 outputOf(
                         start(
                                 "npm",

@@ -52,7 +52,7 @@ class RecoverRegionsIT {
                                     () -> cli.run("recover", "regions", lost),
                                     result -> result.exitCode() == 0);
             assertThat(plan.stdout()).contains("DATA LOSS", "Nothing was changed");
-            try (FlareProcess _ = cli.start("recover", "regions", lost, "--confirm")) {
+            try (FlareProcess ignored = cli.start("recover", "regions", lost, "--confirm")) {
                 cluster.awaitCrash(0);
             }
             cluster.restartPd();

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.withinPercentage;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.collect.Iterables;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
@@ -24,7 +25,6 @@ import java.util.SplittableRandom;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
-import java.util.stream.Gatherers;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -127,8 +127,7 @@ class ScaleOutIT {
         Bytes middle = Bytes.utf8("data/80");
         Bytes end = Bytes.utf8("data/f8");
         db.raw().deleteRange(new KeyRange(start, middle));
-        keys.subSet(middle, end).stream()
-                .gather(Gatherers.windowFixed(256))
+        Iterables.partition(keys.subSet(middle, end), 256)
                 .forEach(window ->
                         window.stream()
                                 .map(db.raw().async()::delete)

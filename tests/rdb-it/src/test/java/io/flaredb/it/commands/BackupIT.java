@@ -67,7 +67,7 @@ class BackupIT {
                                 next,
                                 BackupOptions.DEFAULT
                                         .withBase(full)
-                                        .withProgress((stage, done, _) -> {
+                                        .withProgress((stage, done, unused) -> {
                                             if (stage == BackupProgress.Stage.COPY && done == 1) {
                                                 restartAndMoveReplicas(source, db);
                                             }

@@ -107,9 +107,9 @@ class ConsoleIT {
 
     @AfterAll
     void stop() {
-        try (var _ = browser;
-                var _ = dev;
-                var _ = db) { // closes those that have started
+        try (var ignored = browser;
+                var ignored2 = dev;
+                var ignored3 = db) { // closes those that have started
         }
     }
 
@@ -173,7 +173,7 @@ class ConsoleIT {
     @Test
     void showsTheHolderOfALockItsWaiterAndItsLease() throws Exception {
         DistributedLock lock = db.recipes().lock("locks/job", Duration.ofMinutes(5));
-        try (var _ = lock.acquire()) {
+        try (var ignored = lock.acquire()) {
             var waiter = lock.async().acquire();
             browser.press("Locks");
             browser.awaitCount("td li", 1);
@@ -243,7 +243,7 @@ class ConsoleIT {
     void aUserSeesNothingOutsideItsPrefix() throws Exception {
         IssuedToken token = db.auth().createToken("alice");
         db.raw().put(utf8("secret/raw"), utf8("secret"));
-        try (var _ = db.recipes().lock("secret/lock", Duration.ofMinutes(5)).acquire()) {
+        try (var ignored = db.recipes().lock("secret/lock", Duration.ofMinutes(5)).acquire()) {
             signIn(token.token(), "alice");
             Map.of(
                             "overview",

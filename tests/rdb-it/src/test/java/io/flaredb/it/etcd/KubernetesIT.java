@@ -99,7 +99,7 @@ class KubernetesIT {
         List<String> etcd = List.of(PortAllocator.address());
         String file = directory.resolve("snapshot.db").toString();
         String objects;
-        try (FlareProcess _ = startEtcd("source", etcd)) {
+        try (FlareProcess ignored = startEtcd("source", etcd)) {
             objects = verifyAndAddObjects(etcd, "");
             succeed(etcdctl(etcd, "snapshot", "save", file));
         }
@@ -124,7 +124,7 @@ class KubernetesIT {
                         "restore",
                         file,
                         "--data-dir=" + directory.resolve("back")));
-        try (FlareProcess _ = startEtcd("back", etcd)) {
+        try (FlareProcess ignored = startEtcd("back", etcd)) {
             assertThat(verifyAndAddObjects(etcd, objects).lines()).hasSameSizeAs(created);
         }
     }

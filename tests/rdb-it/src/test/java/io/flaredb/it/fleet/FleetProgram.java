@@ -33,8 +33,8 @@ final class FleetProgram {
         Semaphore starts = new Semaphore(kind.concurrentStarts);
         for (FleetMember member : members) {
             starts.acquire();
-            var _ = member.leased.runAfterBoth(member.watching, starts::release);
-            var _ = member.failure.thenAccept(reason -> System.out.println(FAILED + reason));
+            var unused = member.leased.runAfterBoth(member.watching, starts::release);
+            var unused2 = member.failure.thenAccept(reason -> System.out.println(FAILED + reason));
             switch (kind) {
                 case GRPC ->
                         new GrpcFleetClient(List.of(endpoints.split(",")), ttl, timer, member)

@@ -172,7 +172,8 @@ class FleetRecoveryIT {
                     .pollInSameThread()
                     .pollDelay(Duration.ZERO)
                     .ignoreExceptionsInstanceOf(UnavailableException.class)
-                    .untilAsserted(() -> db.watches().watch(FleetMember.KEY, _ -> notified = true));
+                    .untilAsserted(
+                            () -> db.watches().watch(FleetMember.KEY, unused -> notified = true));
         }
 
         boolean hasLease() {
@@ -184,7 +185,7 @@ class FleetRecoveryIT {
             if (stopped) {
                 return;
             }
-            var _ =
+            var unused =
                     db.leases()
                             .async()
                             .grant(TTL)
@@ -202,7 +203,7 @@ class FleetRecoveryIT {
             if (stopped) {
                 return;
             }
-            var _ =
+            var unused =
                     lock.async()
                             .acquire()
                             .thenComposeAsync(
@@ -212,7 +213,7 @@ class FleetRecoveryIT {
                                     },
                                     CompletableFuture.delayedExecutor(
                                             HOLD_TIME.toMillis(), TimeUnit.MILLISECONDS))
-                            .whenComplete((_, _) -> contend());
+                            .whenComplete((unused2, unused3) -> contend());
         }
     }
 }

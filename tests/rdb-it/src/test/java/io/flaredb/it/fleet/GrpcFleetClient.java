@@ -114,7 +114,7 @@ final class GrpcFleetClient {
                                         renewLater(lease);
                                     }
                                 },
-                                _ -> afterBackoff(() -> renew(lease))));
+                                unused -> afterBackoff(() -> renew(lease))));
     }
 
     private void watch() {

@@ -175,7 +175,7 @@ class RebuildTest {
 
     @Test
     void concurrentCommandsShareOneBuild() throws IOException {
-        var _ = Prerequisites.program("flock");
+        var unused = Prerequisites.program("flock");
         write(SOURCE, "later");
 
         for (FlareProcess command : List.of(start(""), start(""), start(""))) {

@@ -162,7 +162,7 @@ class ClientCompatibilityIT {
                         "--add-modules=io.flaredb.client",
                         "--limit-modules=io.flaredb.client",
                         "--enable-native-access=io.flaredb.client",
-                        "--sun-misc-unsafe-memory-access=allow",
+                        "-Dsun.misc.unsafe.memory.access=allow",
                         "Session");
 
         assertSucceeds(result);
@@ -243,7 +243,7 @@ class ClientCompatibilityIT {
     /** Returns {@link #jars} and, in name order, the jars of a directory that the POM fills. */
     private static List<Path> with(String libraries, String... names) {
         List<Path> jars = jars(names);
-        Stream.of(MODULE.resolve("target", libraries).toFile().listFiles())
+        Stream.of(MODULE.resolve("target").resolve(libraries).toFile().listFiles())
                 .map(File::toPath)
                 .sorted()
                 .forEach(jars::add);

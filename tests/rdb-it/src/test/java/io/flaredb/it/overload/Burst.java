@@ -84,15 +84,15 @@ final class Burst implements AutoCloseable {
         var response =
                 client.sendAsync(
                         request,
-                        _ ->
+                        unused ->
                                 caller == Caller.NEVER_READS
                                         ? HttpResponse.BodySubscribers.mapping(
                                                 HttpResponse.BodySubscribers.ofInputStream(),
-                                                _ -> true)
+                                                unused2 -> true)
                                         : HttpResponse.BodySubscribers.replacing(true));
         outcomes.add(
-                response.handle(
-                        (done, _) -> done == null ? "disconnected" : "HTTP " + done.statusCode()));
+                response.handle((done, unused) ->
+                        done == null ? "disconnected" : "HTTP " + done.statusCode()));
         closed.thenRun(client::shutdownNow);
     }
 

@@ -117,7 +117,7 @@ record Convergence(SimulatedCluster cluster) {
                                         () -> false,
                                         Runnable::run)
                                 .join();
-                RegionChecksum first = checksums.computeIfAbsent(replica.id(), _ -> own);
+                RegionChecksum first = checksums.computeIfAbsent(replica.id(), unused -> own);
                 ownedKeys += own.casKeys();
                 if (!own.equals(first)) {
                     cluster.world.fail(

@@ -80,10 +80,10 @@ final class FaultInjector {
         this.preemptionProbability = world.between(1, 40) / 200.0;
         this.targetedShare = world.between(5, 40) / 100.0;
         while (kinds.isEmpty()) {
-            Stream.of(Kind.values()).filter(_ -> world.chance(0.5)).forEach(kinds::add);
+            Stream.of(Kind.values()).filter(unused -> world.chance(0.5)).forEach(kinds::add);
         }
         Stream.of(FailPoint.values())
-                .filter(_ -> world.chance(0.08))
+                .filter(unused -> world.chance(0.08))
                 .forEach(point ->
                         hitsUntilCrash.put(
                                 point, world.between(1, isInEveryWrite(point) ? 5_000 : 20)));
@@ -122,7 +122,7 @@ final class FaultInjector {
         String state = transition.procedure() + " " + transition.state();
         // A state that repeats often must not keep the cluster down.
         if (active
-                && targetedStates.computeIfAbsent(state, _ -> world.chance(targetedShare))
+                && targetedStates.computeIfAbsent(state, unused -> world.chance(targetedShare))
                 && world.chance(15.0 / (20 + world.counts().getOrDefault(state, 0L)))) {
             world.after(
                     world.between(MILLISECOND / 100, 5 * MILLISECOND),

@@ -129,7 +129,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                         complete(reserve("z", 1, -1, false));
                         CompletableFuture<?> write = commit(keys);
                         for (int i = 0; i < 100; i++) {
-                            var _ = reserve("z", 1, -1, false);
+                            var unused = reserve("z", 1, -1, false);
                             cluster.world.run(SECOND / 10);
                             if (write.isDone()) {
                                 write = commit(keys);
@@ -150,7 +150,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     var commit = commit("a", "x", "y", "z");
                     for (String key : "y z x y z".split(" ")) {
                         cluster.world.run(SECOND);
-                        var _ = reserve(key, 1, 1_500, false);
+                        var unused = reserve(key, 1, 1_500, false);
                     }
                     assertThat(commit).isCompleted();
                 });

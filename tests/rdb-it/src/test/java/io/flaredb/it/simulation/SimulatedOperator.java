@@ -40,7 +40,7 @@ final class SimulatedOperator {
         add(this::merge, 2, 8);
         add(this::changePeers, 0, 8);
         add(this::transferLeader, 0, 2);
-        add(_ -> toggleDecommission(), 0, 1);
+        add(unused -> toggleDecommission(), 0, 1);
         this.maxRegions = world.random().nextInt(2, 7);
     }
 

@@ -116,7 +116,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
     private boolean electAt(int transition, List<String> keys, Runnable operation) {
         List<RegionId> regions = keys.stream().map(key -> leaderOf(key).id()).toList();
         AtomicInteger remaining = new AtomicInteger(transition);
-        cluster.observe((_, _) -> {
+        cluster.observe((unused, unused2) -> {
             if (remaining.decrementAndGet() == 0) {
                 regions.forEach(this::electFollower);
             }
@@ -289,7 +289,7 @@ class SimulatedScenariosTest extends SimulatedScenario {
                             cluster.replicas().stream()
                                     .flatMap(each -> SimulatedCluster.groupOf(each).stream())
                                     .toList();
-                    cluster.observe((_, transition) -> {
+                    cluster.observe((unused, transition) -> {
                         if (transition.state().name().equals("SPLITTING")) {
                             groups.forEach(group -> group.stallApply(70 * SECOND));
                         }

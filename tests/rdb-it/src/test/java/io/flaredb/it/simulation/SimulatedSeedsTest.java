@@ -71,7 +71,7 @@ class SimulatedSeedsTest {
                                     new ControlLoop(
                                             new SimulatedProcess(world, "store"),
                                             "control",
-                                            _ -> {});
+                                            unused -> {});
                             loop.execute(() -> {
                                 throw new IllegalStateException("planted");
                             });

@@ -58,7 +58,7 @@ class SimulatedSnapshotsTest extends SimulatedScenario {
                 3,
                 () -> {
                     createRegions("a", "z");
-                    cluster.observe((_, transition) -> {
+                    cluster.observe((unused, transition) -> {
                         if (transition.state().name().equals("PREPARING")) {
                             cluster.store(1).process().stall("control", SECOND);
                         }

@@ -62,7 +62,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                     key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
-                .thenCompose(_ -> {
+                .thenCompose(unused -> {
                     Attempt attempt = new Attempt();
                     attempt.request.setPriority(context.getPriority().getTimestamp());
                     reads.forEach((key, read) -> attempt.add(key, read.join()));
@@ -98,7 +98,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                     .setEndKey(utf8(end))
                                     .build();
                     return readAt(client, keys, opened.getTimestamp(), startNanos)
-                            .thenCompose(_ ->
+                            .thenCompose(unused ->
                                     send(
                                             client,
                                             world.chance(0.2)
@@ -121,7 +121,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                                 .thenAccept(response ->
                                                         reads.add(toRead(key, response))))
                                 .toArray(CompletableFuture<?>[]::new))
-                .whenComplete((_, _) ->
+                .whenComplete((unused, unused2) ->
                         history.add(
                                 new ListTransaction(
                                         "snapshot" + history.size(),
@@ -170,7 +170,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                 .addAllOperations(request.getOperationsList())
                                 .build();
                 return send(client, KvMethod.CAS_BATCH, batch, anchor)
-                        .whenComplete((response, _) ->
+                        .whenComplete((response, unused) ->
                                 end(
                                         response == null
                                                 ? Status.UNKNOWN
@@ -182,7 +182,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                             KvMethod.COMMIT,
                             request.setScanDigest(digest.value()).build(),
                             anchor)
-                    .whenComplete((response, _) -> {
+                    .whenComplete((response, unused) -> {
                         if (response == null) {
                             end(Status.UNKNOWN, 0);
                         } else {

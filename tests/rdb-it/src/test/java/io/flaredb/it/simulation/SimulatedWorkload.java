@@ -65,7 +65,7 @@ abstract class SimulatedWorkload {
 
     private CompletableFuture<?> track(CompletableFuture<?> operation) {
         active++;
-        return operation.handle((_, failure) -> {
+        return operation.handle((unused, failure) -> {
             if (failure != null && !(Futures.unwrap(failure) instanceof UnavailableException)) {
                 world.fail("an operation failed unexpectedly", failure);
             }
@@ -86,7 +86,7 @@ abstract class SimulatedWorkload {
         for (String key : usedKeys) {
             track(
                     read(client, key)
-                            .exceptionally(_ -> {
+                            .exceptionally(unused -> {
                                 throw new AssertionError(key + " cannot be read without faults");
                             }));
         }

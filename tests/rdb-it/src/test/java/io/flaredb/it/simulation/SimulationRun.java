@@ -33,12 +33,16 @@ final class SimulationRun {
     private static void run(World world) {
         int stores = world.pick(List.of(3, 3, 4, 4, 5, 6));
         List<Bytes> splitKeys =
-                Stream.of("c", "f").filter(_ -> world.chance(0.4)).map(Bytes::utf8).toList();
+                Stream.of("c", "f").filter(unused -> world.chance(0.4)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster = new SimulatedCluster(world, stores, splitKeys, bytesPerKey)) {
             FaultInjector faults = new FaultInjector(cluster);
-            ScopedValue.where(FailPoint.OBSERVER, faults::onFailPoint)
-                    .run(() -> run(cluster, faults));
+            FailPoint.OBSERVER.set(faults::onFailPoint);
+            try {
+                run(cluster, faults);
+            } finally {
+                FailPoint.OBSERVER.remove();
+            }
         }
     }
 

@@ -63,7 +63,7 @@ class HistoryCheckTest {
                 new RawRegister(),
                 HistoryFile.raw(),
                 history,
-                (key, operations, _) -> {},
+                (key, operations, unused) -> {},
                 NO_TIME,
                 retryLimits,
                 problems,

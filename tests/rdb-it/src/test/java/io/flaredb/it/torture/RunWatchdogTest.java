@@ -16,7 +16,7 @@ class RunWatchdogTest {
 
     @Test
     void abortsRunWhoseMainThreadIsBlocked() throws InterruptedException {
-        try (var _ = new RunWatchdog(Duration.ZERO, problems, aborted::countDown)) {
+        try (var ignored = new RunWatchdog(Duration.ZERO, problems, aborted::countDown)) {
             aborted.await();
         }
 
@@ -26,7 +26,7 @@ class RunWatchdogTest {
 
     @Test
     void reportsExceptionOfTimerAction() {
-        try (var _ = new RunWatchdog(Duration.ofDays(1), problems, aborted::countDown);
+        try (var ignored = new RunWatchdog(Duration.ofDays(1), problems, aborted::countDown);
                 Timer timer = new Timer("test-timer")) {
             timer.after(
                     Duration.ofDays(1).toNanos(),

@@ -109,7 +109,7 @@ public final class BaselinesCommand extends ClientCommand implements CliEnvironm
         }
         List<Measured> baselines = new ArrayList<>();
         List<LoadResult> clusterResults = new ArrayList<>();
-        try (var _ = InterruptOnShutdown.ofThisThread()) {
+        try (var ignored = InterruptOnShutdown.ofThisThread()) {
             try {
                 measure(db, set, warmUp, baselines, clusterResults);
             } finally {

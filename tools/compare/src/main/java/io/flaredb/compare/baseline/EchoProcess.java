@@ -29,7 +29,7 @@ final class EchoProcess implements AutoCloseable {
                         "-Xlog:disable",
                         // Keep JVM warnings off stdout, which carries the port.
                         "-Xlog:all=warning:stderr",
-                        "--sun-misc-unsafe-memory-access=allow",
+                        "-Dsun.misc.unsafe.memory.access=allow",
                         "--enable-native-access=ALL-UNNAMED",
                         "-cp",
                         System.getProperty("java.class.path"),

@@ -86,7 +86,7 @@ final class EtcdTarget extends ComparedTarget {
         if (!isVersion34) {
             return super.preload(entries);
         }
-        preloaded = preloaded.thenComposeAsync(_ -> super.preload(entries), PRELOAD_PAUSE);
+        preloaded = preloaded.thenComposeAsync(unused -> super.preload(entries), PRELOAD_PAUSE);
         return preloaded;
     }
 
@@ -146,7 +146,7 @@ final class EtcdTarget extends ComparedTarget {
                 .thenCompose(done ->
                         done.getSucceeded()
                                 ? CompletableFuture.completedFuture(true)
-                                : transfer(from, to).thenApply(_ -> true));
+                                : transfer(from, to).thenApply(unused -> true));
     }
 
     private static void addToBalance(TxnRequest.Builder request, KeyValue account, long amount) {
@@ -219,7 +219,7 @@ final class EtcdTarget extends ComparedTarget {
 
         @Override
         public void close() {
-            var _ =
+            var unused =
                     leases.leaseRevoke(
                             LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
         }

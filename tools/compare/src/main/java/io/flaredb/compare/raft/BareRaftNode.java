@@ -85,7 +85,7 @@ final class BareRaftNode {
                     LoadArguments.parse(
                             List.of(arguments).subList(NODE_ARGUMENTS, arguments.length));
             awaitLeadership(group);
-            LoadClient.run(_ -> new ProposalTarget(group), List.of(), load, System.out);
+            LoadClient.run(unused -> new ProposalTarget(group), List.of(), load, System.out);
         } else {
             keepTransferringLeadershipTo(peers.getFirst(), group);
         }
@@ -107,7 +107,8 @@ final class BareRaftNode {
             LockSupport.parkNanos(Duration.ofMillis(200).toNanos());
             if (group.state().role() == GroupState.Role.LEADER) {
                 // A failed transfer is retried in the next iteration.
-                var _ = group.transferLeadership(first).handle((_, _) -> true).join();
+                var unused =
+                        group.transferLeadership(first).handle((unused2, unused3) -> true).join();
             }
         }
     }

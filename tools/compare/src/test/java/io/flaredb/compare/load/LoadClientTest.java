@@ -115,7 +115,8 @@ class LoadClientTest {
         MapTarget target = new MapTarget();
 
         try (target) {
-            LoadClient.run(_ -> target, List.of(), QUICK, new PrintStream(printed, true, UTF_8));
+            LoadClient.run(
+                    unused -> target, List.of(), QUICK, new PrintStream(printed, true, UTF_8));
         }
 
         List<ScenarioResult> results =
@@ -156,7 +157,8 @@ class LoadClientTest {
                 };
 
         try (target) {
-            LoadClient.run(_ -> target, List.of(), QUICK, new PrintStream(printed, true, UTF_8));
+            LoadClient.run(
+                    unused -> target, List.of(), QUICK, new PrintStream(printed, true, UTF_8));
         }
 
         assertThat(putsBeforeFirstResult).hasValue(QUICK.keys()); // only the preload
@@ -167,7 +169,7 @@ class LoadClientTest {
     void opensEnoughClientsForTheLargestScenario() throws Exception {
         List<Boolean> opened = new ArrayList<>();
         try (MapTarget target = new MapTarget()) {
-            var _ =
+            var unused =
                     new ScenarioRunner(
                             pipelined -> {
                                 opened.add(pipelined);

@@ -15,7 +15,7 @@ import java.util.ServiceLoader;
  * client.
  */
 public final class EmbeddedLoader {
-    static final int MIN_JAVA_VERSION = 25;
+    static final int MIN_JAVA_VERSION = 21;
 
     private EmbeddedLoader() {}
 

@@ -33,6 +33,6 @@ class EmbeddedLoaderTest {
                                 17,
                                 getClass().getClassLoader()))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("an embedded FlareDB requires Java 25 or newer; this is Java 17");
+                .hasMessage("an embedded FlareDB requires Java 21 or newer; this is Java 17");
     }
 }

@@ -108,7 +108,7 @@ public final class BackupFilesTarget implements FuzzTarget {
 
     private static void read(BackupChain chain) {
         for (BackupInfo.ExtensionKeySpace each : chain.newest().describe().extensions()) {
-            var _ = Namespace.of(each.type(), each.name());
+            var unused = Namespace.of(each.type(), each.name());
         }
         try (ChainReader entries = new ChainReader(chain)) {
             if (!Comparators.isInStrictOrder(() -> entries, ChainReader.ORDER)) {

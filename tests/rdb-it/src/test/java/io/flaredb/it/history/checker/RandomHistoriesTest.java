@@ -66,7 +66,7 @@ class RandomHistoriesTest {
                 new RawRegister(),
                 new PlainRawRegister(),
                 new PlainRawRegister(),
-                _ -> rawInput(),
+                unused -> rawInput(),
                 RandomHistoriesTest::changeRaw);
     }
 

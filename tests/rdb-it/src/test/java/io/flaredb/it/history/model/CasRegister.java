@@ -92,7 +92,7 @@ public final class CasRegister
                     output instanceof Output.Swapped(long version)
                             ? present(overwrite(state, value), version, value)
                             : Optional.empty();
-            case Input.RangeDelete _ ->
+            case Input.RangeDelete unused ->
                     output.equals(new Output.Swapped(0))
                             ? Optional.of(rangeDelete(state))
                             : Optional.empty();
@@ -179,7 +179,7 @@ public final class CasRegister
             case Input.Delete(long expected) ->
                     expected == 0 ? Optional.empty() : delete(state, expected);
             case Input.Overwrite(String value) -> Optional.of(overwrite(state, value));
-            case Input.RangeDelete _ -> Optional.of(rangeDelete(state));
+            case Input.RangeDelete unused -> Optional.of(rangeDelete(state));
         };
     }
 
@@ -201,7 +201,8 @@ public final class CasRegister
             case Input.Get get -> false;
             case Input.Put put -> isAhead(state, put.expectedVersion());
             case Input.Delete delete -> isAhead(state, delete.expectedVersion());
-            case Input.Overwrite _, Input.RangeDelete _ -> true;
+            case Input.Overwrite unused -> true;
+            case Input.RangeDelete unused -> true;
         };
     }
 
@@ -225,8 +226,11 @@ public final class CasRegister
                     "unobserved create";
             case Input.Overwrite(String value) when isUnobserved(value, outputs) ->
                     "unobserved overwrite";
-            case Input.Put _, Input.Overwrite _, Input.Get _, Input.Delete _, Input.RangeDelete _ ->
-                    input;
+            case Input.Put unused -> input;
+            case Input.Overwrite unused -> input;
+            case Input.Get unused -> input;
+            case Input.Delete unused -> input;
+            case Input.RangeDelete unused -> input;
         };
     }
 

@@ -48,10 +48,10 @@ final class ApplyChecker implements SimulatedHost.ApplyListener {
     private void count(Object result) {
         switch (result) {
             case ApplyResult.Batch(var parts) -> parts.forEach(this::count);
-            case ApplyResult.Completed(DedupResult.Duplicate _) ->
+            case ApplyResult.Completed(DedupResult.Duplicate unused) ->
                     world.reached("entry deduplicated");
-            case ApplyResult.WrongRange _ -> world.reached("entry has an old epoch");
-            case ApplyResult.Blocked _ -> world.reached("entry blocked");
+            case ApplyResult.WrongRange unused -> world.reached("entry has an old epoch");
+            case ApplyResult.Blocked unused -> world.reached("entry blocked");
             default -> {}
         }
     }

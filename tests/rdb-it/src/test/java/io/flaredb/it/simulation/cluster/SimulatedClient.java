@@ -97,7 +97,7 @@ public final class SimulatedClient implements ClusterClient {
                                 route(key)
                                         .thenCompose(
                                                 route -> attempt(method, identified, route, range)))
-                .whenComplete((_, _) -> inFlight.remove(sequence));
+                .whenComplete((unused, unused2) -> inFlight.remove(sequence));
     }
 
     private <Q, R> CompletableFuture<R> attempt(
@@ -120,7 +120,7 @@ public final class SimulatedClient implements ClusterClient {
                         route.storeId(),
                         ATTEMPT_NANOS,
                         node -> node.handler().executeAsNode(method, routed))
-                .whenComplete((_, failure) -> {
+                .whenComplete((unused, failure) -> {
                     if (failure != null) {
                         onFailure(route, Futures.unwrap(failure));
                     }

@@ -31,7 +31,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final SimulatedHost.Shared raft;
     final InitialRegions initialRegions;
     final long bytesPerKey;
-    BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (_, _) -> {};
+    BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, unused2) -> {};
 
     /**
      * Starts a cluster whose regions are on three stores.

@@ -75,7 +75,7 @@ public final class SimulatedStore {
 
     private void join() {
         StoreTransport.Factory transport =
-                (_, _) ->
+                (unused, unused2) ->
                         new StoreTransport(
                                 new SimulatedHost(cluster.raft, process, node.engine(), id),
                                 new SimulatedAdminClient(cluster, process, id));

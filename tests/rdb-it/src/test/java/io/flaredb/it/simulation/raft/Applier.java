@@ -66,7 +66,7 @@ final class Applier<R> {
             reads.pollFirstEntry().getValue().complete(appliedIndex);
         }
         if (appliedIndex - group.log.snapshot().index() >= group.host.shared.snapshotCount()) {
-            var _ = group.snapshot();
+            var unused = group.snapshot();
         }
     }
 
@@ -91,7 +91,7 @@ final class Applier<R> {
     CompletableFuture<Long> awaitApplied(long index) {
         return index <= appliedIndex
                 ? CompletableFuture.completedFuture(index)
-                : reads.computeIfAbsent(index, _ -> new CompletableFuture<>());
+                : reads.computeIfAbsent(index, unused -> new CompletableFuture<>());
     }
 
     void failProposals() {

@@ -349,7 +349,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                         : host.call(region, known, other -> other.lead().confirmRead());
         CompletableFuture<Long> read =
                 index.exceptionally(
-                                _ -> {
+                                unused -> {
                                     throw new NotLeaderException(state().leader());
                                 })
                         .thenCompose(applier::awaitApplied);
@@ -414,7 +414,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public List<RaftPeer> voters() {
-        var _ = lead();
+        var unused = lead();
         return log.voters().current();
     }
 

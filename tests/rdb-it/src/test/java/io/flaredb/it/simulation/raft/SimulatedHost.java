@@ -118,7 +118,7 @@ public final class SimulatedHost implements RaftHost {
                         groups.values().stream()
                                 .map(SimulatedGroup::snapshot)
                                 .toArray(CompletableFuture<?>[]::new))
-                .handle((_, _) -> true);
+                .handle((unused, unused2) -> true);
     }
 
     @Override

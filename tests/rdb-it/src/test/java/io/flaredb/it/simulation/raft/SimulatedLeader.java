@@ -68,7 +68,7 @@ final class SimulatedLeader {
     }
 
     private Progress progressOf(RaftPeer peer) {
-        return followers.computeIfAbsent(peer, _ -> new Progress());
+        return followers.computeIfAbsent(peer, unused -> new Progress());
     }
 
     private boolean isQuorum(Predicate<Progress> agrees) {

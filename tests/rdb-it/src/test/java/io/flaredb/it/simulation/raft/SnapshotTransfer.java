@@ -60,7 +60,7 @@ final class SnapshotTransfer {
                             }
                         },
                         group.process)
-                .whenComplete((_, _) -> saving = false);
+                .whenComplete((unused, unused2) -> saving = false);
     }
 
     private RaftRecord appliedPosition() {
@@ -77,7 +77,7 @@ final class SnapshotTransfer {
                 group.log.snapshot().index() >= minIndex
                         ? CompletableFuture.completedFuture(null)
                         : save();
-        return saved.thenApply(_ -> {
+        return saved.thenApply(unused -> {
             if (!group.isRunning()
                     || storage.isInstalling(group.region())
                     || group.log.snapshot().index() < minIndex) {
@@ -99,7 +99,7 @@ final class SnapshotTransfer {
                 .call(group.region(), from, source -> source.snapshots.export(minIndex))
                 .thenApply(this::check)
                 .thenApplyAsync(this::check, download)
-                .whenComplete((_, failure) -> world.checkExpected(failure));
+                .whenComplete((unused, failure) -> world.checkExpected(failure));
     }
 
     private Export check(Export export) {
@@ -120,7 +120,7 @@ final class SnapshotTransfer {
         }
         fetching = true;
         fetch(leader, position.index())
-                .whenComplete((export, _) ->
+                .whenComplete((export, unused) ->
                         group.applier.thread.execute(() -> {
                             if (export != null
                                     && group.isRunning()
@@ -141,7 +141,7 @@ final class SnapshotTransfer {
                 Math.max(1, Math.max(group.log.snapshot().index(), group.log.firstIndex() - 1));
         fetch(world.pick(List.copyOf(peers)), minIndex)
                 .whenComplete(
-                        (export, _) -> group.process.execute(() -> onRecoveryFetched(export)));
+                        (export, unused) -> group.process.execute(() -> onRecoveryFetched(export)));
     }
 
     private void onRecoveryFetched(@Nullable Export export) {

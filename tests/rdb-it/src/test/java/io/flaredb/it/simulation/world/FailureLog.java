@@ -8,7 +8,7 @@ import java.util.logging.Logger;
 /** Passes the exceptions that a store only logs to {@link World#checkExpected}. */
 public final class FailureLog extends Handler {
     private static final Logger SERVER = Logger.getLogger("io.flaredb.server");
-    private static final ScopedValue<World> WORLD = ScopedValue.newInstance();
+    private static final ThreadLocal<World> WORLD = new ThreadLocal<>();
 
     static {
         SERVER.setLevel(Level.FINE);
@@ -19,13 +19,19 @@ public final class FailureLog extends Handler {
 
     /** Runs a scenario, and observes what its thread logs. */
     public static void observe(World world, Runnable scenario) {
-        ScopedValue.where(WORLD, world).run(scenario);
+        WORLD.set(world);
+        try {
+            scenario.run();
+        } finally {
+            WORLD.remove();
+        }
     }
 
     @Override
     public void publish(LogRecord record) {
-        if (WORLD.isBound()) {
-            WORLD.get().checkExpected(record.getThrown());
+        World world = WORLD.get();
+        if (world != null) {
+            world.checkExpected(record.getThrown());
         }
     }
 

@@ -173,15 +173,15 @@ public final class World {
     public void checkExpected(@Nullable Throwable failure) {
         switch (failure == null ? null : Throwables.getRootCause(failure)) {
             case null -> {}
-            case RegionException _,
-                    RaftFailure _,
-                    ChangeRejectedException _,
-                    ChangeFailedException _,
-                    IllegalArgumentException _,
-                    PdException _,
-                    PlacementDriverException _,
-                    FlareDbException _,
-                    TimeoutException _ -> {}
+            case RegionException unused -> {}
+            case RaftFailure unused -> {}
+            case ChangeRejectedException unused -> {}
+            case ChangeFailedException unused -> {}
+            case IllegalArgumentException unused -> {}
+            case PdException unused -> {}
+            case PlacementDriverException unused -> {}
+            case FlareDbException unused -> {}
+            case TimeoutException unused -> {}
             default -> fail("unexpected exception", Objects.requireNonNull(failure));
         }
     }

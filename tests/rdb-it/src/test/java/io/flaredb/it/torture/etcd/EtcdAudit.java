@@ -151,7 +151,7 @@ final class EtcdAudit {
                 }
                 observedNanos.put(revision, nowNanos);
             }
-            changes.computeIfAbsent(revision, _ -> new ArrayList<>()).add(event);
+            changes.computeIfAbsent(revision, unused -> new ArrayList<>()).add(event);
         }
         highestRevision = Math.max(highestRevision, revision);
     }

@@ -238,7 +238,7 @@ final class EtcdClient {
             long ended = lease;
             lease = 0;
             audit.onRevoke(ended);
-            var _ =
+            var unused =
                     LeaseGrpc.newBlockingStub(node)
                             .withDeadlineAfter(TIMEOUT)
                             .leaseRevoke(LeaseRevokeRequest.newBuilder().setID(ended).build());

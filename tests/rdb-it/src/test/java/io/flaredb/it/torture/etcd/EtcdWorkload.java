@@ -102,7 +102,7 @@ public final class EtcdWorkload {
                         .setRevision(revision)
                         .setPhysical(random.nextBoolean());
         try {
-            var _ =
+            var unused =
                     KVGrpc.newBlockingStub(node)
                             .withDeadlineAfter(TIMEOUT)
                             .compact(request.build());

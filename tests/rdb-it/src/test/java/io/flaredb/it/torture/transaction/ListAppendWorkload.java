@@ -150,7 +150,7 @@ final class ListAppendWorkload {
                             attempt.read(key, valueOf(found));
                             return found;
                         });
-        attempt.finish(result, _ -> true);
+        attempt.finish(result, unused -> true);
         return result;
     }
 
@@ -176,7 +176,8 @@ final class ListAppendWorkload {
     void readFinalValues(FlareDb db, List<Bytes> chunk) {
         Map<Bytes, Attempt> attempts =
                 chunk.stream()
-                        .collect(Collectors.toMap(key -> key, _ -> new Attempt(Kind.LIST_GET)));
+                        .collect(
+                                Collectors.toMap(key -> key, unused -> new Attempt(Kind.LIST_GET)));
         Map<Bytes, VersionedValue> found = db.cas().batchGet(chunk);
         attempts.forEach((key, attempt) -> {
             attempt.read(key, valueOf(Optional.ofNullable(found.get(key))));
@@ -243,7 +244,7 @@ final class ListAppendWorkload {
             if (result instanceof Result.Completed<Long>(var value)) {
                 timestamp = OptionalLong.of(value);
             }
-            finish(result, _ -> true);
+            finish(result, unused -> true);
         }
 
         <A> void finish(Result<A> result, Predicate<A> isCommitted) {
@@ -251,8 +252,8 @@ final class ListAppendWorkload {
                     switch (result) {
                         case Result.Completed<A>(var response) ->
                                 isCommitted.test(response) ? Status.COMMITTED : Status.ABORTED;
-                        case Result.NoEffect<A> _ -> Status.ABORTED;
-                        case Result.Unknown<A> _ -> Status.UNKNOWN;
+                        case Result.NoEffect<A> unused -> Status.ABORTED;
+                        case Result.Unknown<A> unused -> Status.UNKNOWN;
                     });
         }
 

@@ -1,5 +1,6 @@
 package io.flaredb.it.torture.transaction;
 
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.history.append.Anomaly;
@@ -22,7 +23,6 @@ import java.util.SplittableRandom;
 import java.util.concurrent.CompletionException;
 import java.util.function.BiConsumer;
 import java.util.random.RandomGenerator;
-import java.util.stream.Gatherers;
 
 /** Runs the list-append and bank workloads, and checks their results. Not thread-safe. */
 public final class TransactionWorkload {
@@ -96,7 +96,7 @@ public final class TransactionWorkload {
         threads.add(
                 "bank-audits",
                 SNAPSHOTS_PER_SECOND,
-                step(clients, random.split(), (db, _) -> bank.audit(db)));
+                step(clients, random.split(), (db, unused) -> bank.audit(db)));
     }
 
     private static Runnable step(
@@ -134,12 +134,11 @@ public final class TransactionWorkload {
             problems.report(
                     ProblemLog.Kind.NOT_RECOVERED, "the bank could not be audited at the end");
         }
-        List<List<Bytes>> chunks =
-                keys.all().stream().gather(Gatherers.windowFixed(FINAL_CHUNK_KEYS)).toList();
+        List<List<Bytes>> chunks = Lists.partition(List.copyOf(keys.all()), FINAL_CHUNK_KEYS);
         threads.run(
                 "final reads of lists",
                 () -> chunks.forEach(chunk -> lists.readFinalValues(db, chunk)));
-        var _ =
+        var unused =
                 isUnlocked(db, bank.accounts())
                         && chunks.stream().allMatch(chunk -> isUnlocked(db, chunk));
     }

@@ -151,7 +151,7 @@ final class AuditedWatcher {
                     log.recordEvent(expire.key(), Change.expire(expire.version()), false);
             case WatchEvent.Resync resync ->
                     log.recordResync(resync.range(), context.executor.nanos());
-            case WatchEvent.Synced _ -> log.recordSynced(context.executor.nanos());
+            case WatchEvent.Synced unused -> log.recordSynced(context.executor.nanos());
         }
     }
 
@@ -237,8 +237,8 @@ final class AuditedWatcher {
                     current = null;
                 }
             }
-            var _ = watch.thenAcceptAsync(Watch::close);
-            var _ = subscription.thenAcceptAsync(Flow.Subscription::cancel);
+            var unused = watch.thenAcceptAsync(Watch::close);
+            var unused2 = subscription.thenAcceptAsync(Flow.Subscription::cancel);
         }
     }
 }

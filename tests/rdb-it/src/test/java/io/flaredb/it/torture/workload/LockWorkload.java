@@ -123,7 +123,7 @@ final class LockWorkload {
                 case CasBatchResult.Swapped(var versions) ->
                         lock.audit.recordWritten(
                                 highestBefore, held.token(), versions.getOrDefault(key, 0L));
-                case CasBatchResult.Conflict _ ->
+                case CasBatchResult.Conflict unused ->
                         lock.audit.recordFenced(held.token(), held.isHeld());
             }
         }

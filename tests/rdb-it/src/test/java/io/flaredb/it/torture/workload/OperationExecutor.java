@@ -181,8 +181,9 @@ public final class OperationExecutor {
         stats.count(kind, hadNoEffect(failure) ? Outcome.FAILED : Outcome.UNKNOWN);
         boolean explained =
                 switch (failure) {
-                    case UnavailableException _, OutcomeUnknownException _ -> true;
-                    case RequestRejectedException _ -> mayRejectWrites;
+                    case UnavailableException unused -> true;
+                    case OutcomeUnknownException unused -> true;
+                    case RequestRejectedException unused -> mayRejectWrites;
                     case CorruptionException corruption -> isInjectedCorruption.test(corruption);
                     default -> false;
                 };
@@ -204,15 +205,11 @@ public final class OperationExecutor {
     /** A split can divide a write. Each key of a partial result may or may not be written. */
     private static Result<WriteOutcome> fromResolvedWrite(WriteOutcome outcome) {
         return switch (outcome) {
-            case WriteOutcome.Written _ -> new Result.Completed<>(outcome);
-            case WriteOutcome.NotApplied _ -> new Result.NoEffect<>();
-            case WriteOutcome.PartiallyWritten _, WriteOutcome.PartiallyDeleted _ ->
-                    new Result.Unknown<>();
-            case WriteOutcome.Commit _,
-                    WriteOutcome.Swap _,
-                    WriteOutcome.Batch _,
-                    WriteOutcome.LeaseGranted _,
-                    WriteOutcome.Increment _ ->
+            case WriteOutcome.Written unused -> new Result.Completed<>(outcome);
+            case WriteOutcome.NotApplied unused -> new Result.NoEffect<>();
+            case WriteOutcome.PartiallyWritten unused -> new Result.Unknown<>();
+            case WriteOutcome.PartiallyDeleted unused -> new Result.Unknown<>();
+            default ->
                     throw new IllegalStateException(
                             "a write without a result resolved to " + outcome);
         };

@@ -36,7 +36,7 @@ final class RegistrationWorkload {
         int number = random.nextInt(KEYS);
         Bytes key = Bytes.utf8(KeyPool.keyOf(number % regions, "instance" + number));
         if (registrations.containsKey(key)) {
-            var _ =
+            var unused =
                     executor.attempt(
                             Kind.CAS_DELETE,
                             () ->
@@ -45,12 +45,12 @@ final class RegistrationWorkload {
                                             .map(VersionedValue::version)
                                             .map(version -> db.cas().delete(key, version)));
         } else {
-            var _ =
+            var unused =
                     executor.attempt(
                             Kind.LEASE_GRANT,
                             () ->
                                     registrations.computeIfAbsent(
-                                            key, _ -> db.recipes().register(key, key, TTL)));
+                                            key, unused2 -> db.recipes().register(key, key, TTL)));
         }
     }
 
