@@ -21,7 +21,7 @@ jobs:
           DEBIAN_FRONTEND: noninteractive
         run: |
           apt-get update -q
-          apt-get install -y -q --no-install-recommends binutils ca-certificates curl git openjdk-25-jdk \
+          apt-get install -y -q --no-install-recommends binutils ca-certificates curl git jq openjdk-25-jdk \
               patroni postgresql prometheus promtool python3-etcd
       - uses: actions/checkout@v5
         with:
@@ -30,10 +30,11 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           environment-name: kubernetes
-          create-args: kubernetes-server=1.34 kubernetes-client=1.34
+          create-args: kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 seaweedfs
           init-shell: none
-      - name: Put Kubernetes on the path
-        run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/kube* /usr/local/bin/
+      - name: Put Kubernetes, Helm and SeaweedFS on the path
+        shell: bash
+        run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/{kube*,helm,weed} /usr/local/bin/
       - run: .ci/run -Pfull
       - name: Run the torture test with a new seed
         if: ${{ !cancelled() }}

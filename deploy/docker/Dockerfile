@@ -1,24 +1,33 @@
-# Builds the FlareDB image. The build context is the unpacked release archive:
+# Builds the FlareDB image from source, for linux/amd64 or linux/arm64. Run it in the root of a checkout:
 #
 #   docker build --file deploy/docker/Dockerfile --tag flaredb:0.1.0-SNAPSHOT .
+
+# This stage runs on the target platform, because it produces the Java runtime and trains the
+# ahead-of-time cache. The cache requires JDK 25.
+FROM maven:3.9-eclipse-temurin-25 AS build
+WORKDIR /src
+COPY . .
+RUN --mount=type=cache,target=/root/.m2,sharing=locked \
+    mvn -B -q package -Pdist -Dmaven.test.skip -pl :rdb-cli -am
+RUN mkdir /dist \
+    && tar --extract --file target/flaredb-*-linux-*.tar.gz --strip-components 1 --directory /dist \
+    && rm -r /dist/deploy /dist/docs /dist/examples
+
 FROM debian:bookworm-slim
 
 # A new named volume inherits the owner of the directory on which it is mounted.
 RUN groupadd --gid 10001 flaredb \
     && useradd --uid 10001 --gid flaredb --no-create-home --home-dir /var/lib/flaredb \
         --shell /usr/sbin/nologin flaredb \
-    && install -d -o flaredb -g flaredb -m 0700 /var/lib/flaredb /etc/flaredb/tls /etc/flaredb/admin
+    && install -d -o flaredb -g flaredb -m 0700 /var/lib/flaredb /etc/flaredb/tls /etc/flaredb/admin /backups
 
-COPY runtime /opt/flaredb/runtime
-COPY native /opt/flaredb/native
-COPY lib /opt/flaredb/lib
-COPY bin /opt/flaredb/bin
-COPY flaredb.jar flaredb.aot LICENSE NOTICE /opt/flaredb/
+# COPY preserves the modification times of the jars, without which the JVM ignores the cache.
+COPY --from=build /dist /opt/flaredb
 
 ENV PATH=/opt/flaredb/bin:$PATH
 # The IDs are numeric, so that Kubernetes can verify runAsNonRoot.
 USER 10001:10001
 WORKDIR /var/lib/flaredb
-EXPOSE 2379 20180
+EXPOSE 2379 20180 23790
 ENTRYPOINT ["flaredb"]
 CMD ["--help"]

@@ -1,4 +1,5 @@
-# A three-node FlareDB cluster with TLS on one machine. See docs/how-to/deploy-containers.md.
+# A three-node FlareDB cluster with TLS on one machine. Build the image from Dockerfile first; see
+# docs/how-to/deploy-containers.md.
 name: flaredb
 
 x-container: &container
@@ -80,10 +81,11 @@ services:
       FLAREDB_TLS_CA: /etc/flaredb/admin/ca.crt
       FLAREDB_TLS_CERT: /etc/flaredb/admin/client.root.crt
       FLAREDB_TLS_KEY: /etc/flaredb/admin/client.root.key
-    volumes: [admin:/etc/flaredb/admin]
+    volumes: [admin:/etc/flaredb/admin, backups:/backups]
 
 volumes:
   admin:
+  backups:
   tls:
   db1:
   db2:

@@ -110,6 +110,8 @@ class SourceTreeTest {
                         "scripts/build-archive.sh",
                         "scripts/verify-deploy-files.sh",
                         "scripts/verify-deploy-guide.sh",
+                        "scripts/verify-helm-chart.sh",
+                        "deploy/helm/create-secrets.sh",
                         "scripts/verify-core.sh",
                         "scripts/crash-loop.sh",
                         "scripts/failover.sh",

@@ -31,8 +31,7 @@ class ArchiveIT {
     private static Path archive;
     private static Path unpacked;
 
-    @BeforeAll
-    static void unpack() throws IOException {
+    static Path findArchive() throws IOException {
         List<Path> archives =
                 files(Installation.root().resolve("target")).stream()
                         .filter(file -> file.toString().endsWith(".tar.gz"))
@@ -40,7 +39,12 @@ class ArchiveIT {
         if (archives.isEmpty()) {
             Prerequisites.skipOrFail("the archive that -Pdist or -Pfull builds");
         }
-        archive = archives.getFirst();
+        return archives.getFirst();
+    }
+
+    @BeforeAll
+    static void unpack() throws IOException {
+        archive = findArchive();
         unpacked = Files.createDirectory(directory.resolve("flare db"));
         run(
                 List.of(

@@ -1,112 +1,89 @@
-# A three-node FlareDB cluster with TLS. It requires the secret flaredb-node; see
-# docs/how-to/deploy-containers.md.
-
-# Gives each pod the stable name flaredb-N.flaredb.NAMESPACE.svc.
-apiVersion: v1
-kind: Service
-metadata:
-  name: flaredb
-  labels:
-    app.kubernetes.io/name: flaredb
-spec:
-  clusterIP: None
-  # The nodes must reach each other to become ready.
-  publishNotReadyAddresses: true
-  selector:
-    app.kubernetes.io/name: flaredb
-  ports:
-    - name: grpc
-      port: 2379
-    - name: https
-      port: 20180
----
-# A region needs two of its three replicas, so an eviction may stop only one node at a time.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: flaredb
-  labels:
-    app.kubernetes.io/name: flaredb
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: flaredb
----
+{{- $labels := include "flaredb.labels" (list . "node") -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: flaredb
-  labels:
-    app.kubernetes.io/name: flaredb
+  name: {{ include "flaredb.name" . }}
+  labels: {{- $labels | nindent 4 }}
 spec:
-  serviceName: flaredb
-  replicas: 3
+  serviceName: {{ include "flaredb.name" . }}
+  replicas: {{ .Values.nodes }}
   # No node is ready before a majority runs, so the pods must start together. Updates still restart
   # one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy:
-    type: RollingUpdate
+    type: {{ .Values.updateStrategy }}
   minReadySeconds: 15
   selector:
-    matchLabels:
-      app.kubernetes.io/name: flaredb
+    matchLabels: {{- $labels | nindent 6 }}
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: flaredb
+      labels: {{- $labels | nindent 8 }}
     spec:
+      {{- include "flaredb.pod" . | nindent 6 }}
       # A graceful shutdown transfers leadership and takes at most one minute.
       terminationGracePeriodSeconds: 90
-      automountServiceAccountToken: false
-      # Service links are variables such as FLAREDB_HTTP_PORT, which share the prefix of FlareDB's own.
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      # Spreads the pods across machines. A test cluster with one machine still runs all three.
       topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.requireZoneSpread }}
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {{- $labels | nindent 14 }}
+        # A test cluster with one machine still runs all pods.
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: flaredb
+            matchLabels: {{- $labels | nindent 14 }}
       containers:
-        - name: flaredb
-          image: flaredb:0.1.0-SNAPSHOT
+        - {{ include "flaredb.container" . | indent 10 | trim }}
+          # The shell omits the label if the zone is unknown.
+          command:
+            - bash
+            - -c
+            - export FLAREDB_LABELS=${ZONE:+zone=$ZONE}; exec flaredb "$@"
+            - flaredb
           args:
             - node
             - --data-dir=/var/lib/flaredb/data
             - --listen-addr=0.0.0.0:2379
-            - --advertise-addr=$(POD_NAME).$(DOMAIN):2379
-            - --join=flaredb-0.$(DOMAIN):2379,flaredb-1.$(DOMAIN):2379,flaredb-2.$(DOMAIN):2379
+            - --advertise-addr=$(POD_NAME).{{ include "flaredb.domain" . }}:2379
+            - --join={{ include "flaredb.endpoints" . }}
             - --http-addr=0.0.0.0:20180
+            {{- if .Values.etcd.enabled }}
+            - --etcd-addr=0.0.0.0:23790
+            {{- end }}
             - --tls-ca=/etc/flaredb/tls/ca.crt
             - --tls-cert=/etc/flaredb/tls/tls.crt
             - --tls-key=/etc/flaredb/tls/tls.key
-            - --log-format=json
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            - name: POD_NAMESPACE
+            # The API server's feature PodTopologyLabelsAdmission copies this label from the machine.
+            - name: ZONE
               valueFrom:
                 fieldRef:
-                  fieldPath: metadata.namespace
-            - name: DOMAIN
-              value: flaredb.$(POD_NAMESPACE).svc
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            # These two are variables, so that extraArgs can override them.
+            - name: FLAREDB_LOG_FORMAT
+              value: json
+            - name: FLAREDB_CONSOLE_HOSTS
+              value: {{ .Release.Name }}-client.{{ .Release.Namespace }}.svc
           ports:
             - name: grpc
               containerPort: 2379
             - name: https
               containerPort: 20180
+            {{- if .Values.etcd.enabled }}
+            - name: etcd
+              containerPort: 23790
+            {{- end }}
           # /livez does not depend on other nodes, so a loss of quorum restarts no pod.
           startupProbe:
             httpGet: {scheme: HTTPS, port: https, path: /livez}
@@ -118,23 +95,13 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # /readyz waits until the replicas have caught up, which paces a rolling update.
           readinessProbe:
             httpGet: {scheme: HTTPS, port: https, path: /readyz}
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 2
-          # There is no CPU limit, because throttling delays Raft heartbeats.
-          resources:
-            requests:
-              cpu: "1"
-              memory: 4Gi
-            limits:
-              memory: 4Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+          resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /var/lib/flaredb
@@ -147,7 +114,7 @@ spec:
       volumes:
         - name: tls
           secret:
-            secretName: flaredb-node
+            secretName: {{ .Values.tls.nodeSecret | default (printf "%s-node" .Release.Name) | quote }}
             defaultMode: 0440
         - name: tmp
           emptyDir:
@@ -157,6 +124,9 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
         resources:
           requests:
-            storage: 20Gi
+            storage: {{ .Values.storage.size }}

@@ -1,0 +1,138 @@
+{{/* The release's name, which every object's name starts with. A CronJob's name has at most 52 characters. */}}
+{{- define "flaredb.name" -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,44}$" .Release.Name) -}}
+{{- fail (printf "the release name is %q; it must be a letter followed by at most 44 letters, digits or hyphens" .Release.Name) -}}
+{{- end -}}
+{{ .Release.Name }}
+{{- end }}
+
+{{/* The labels and the selector of a component. The argument is (list $ COMPONENT). */}}
+{{- define "flaredb.labels" -}}
+app.kubernetes.io/name: flaredb
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "flaredb.domain" -}}
+{{ .Release.Name }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The first three nodes. The list does not depend on `nodes`, so that scaling restarts no pod. */}}
+{{- define "flaredb.endpoints" -}}
+{{- range $i := until 3 -}}
+{{ if $i }},{{ end }}{{ $.Release.Name }}-{{ $i }}.{{ include "flaredb.domain" $ }}:2379
+{{- end -}}
+{{- end }}
+
+{{/* The directory or the S3 URL under which backups are stored, or nothing. */}}
+{{- define "flaredb.backups" -}}
+{{- with .Values.backup -}}
+{{- if and .volumeClaim .s3.url -}}
+{{- fail (printf "backup.volumeClaim is %q and backup.s3.url is %q; set only one of them" .volumeClaim .s3.url) -}}
+{{- else if ne (empty .s3.url) (empty .s3.secret) -}}
+{{- fail (printf "backup.s3.url is %q and backup.s3.secret is %q; set both or neither" .s3.url .s3.secret) -}}
+{{- else if .volumeClaim -}}
+/backups
+{{- else -}}
+{{ trimSuffix "/" .s3.url }}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The fields that all pods share. */}}
+{{- define "flaredb.pod" -}}
+automountServiceAccountToken: false
+{{- /* Service links are variables such as FLAREDB_PORT, which share the prefix of FlareDB's own. */}}
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "flaredb.container" -}}
+name: flaredb
+image: {{ quote .Values.image }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{/*
+The spec of a pod that runs a shell script as the FlareDB user root. The argument is a dict: `chart` is $,
+`script` is the script, and `backups` gives the pod the backup destination, whose name is in $BACKUPS.
+*/}}
+{{- define "flaredb.clientPod" -}}
+{{- $backup := .chart.Values.backup -}}
+{{- $destination := and .backups (include "flaredb.backups" .chart) -}}
+{{ include "flaredb.pod" .chart }}
+containers:
+  - {{ include "flaredb.container" .chart | indent 4 | trim }}
+    command: [bash, -ec, {{ quote .script }}]
+    env:
+      - name: FLAREDB_ENDPOINTS
+        value: {{ include "flaredb.endpoints" .chart }}
+      - name: FLAREDB_TLS_CA
+        value: /etc/flaredb/admin/ca.crt
+      - name: FLAREDB_TLS_CERT
+        value: /etc/flaredb/admin/tls.crt
+      - name: FLAREDB_TLS_KEY
+        value: /etc/flaredb/admin/tls.key
+      {{- with $destination }}
+      - name: BACKUPS
+        value: {{ quote . }}
+      {{- end }}
+    {{- if and $destination $backup.s3.secret }}
+    envFrom:
+      - secretRef:
+          name: {{ quote $backup.s3.secret }}
+    {{- end }}
+    resources:
+      requests:
+        cpu: 100m
+        memory: 256Mi
+      limits:
+        memory: 2Gi
+    volumeMounts:
+      - name: tls
+        mountPath: /etc/flaredb/admin
+        readOnly: true
+      - name: tmp
+        mountPath: /tmp
+      {{- if and $destination $backup.volumeClaim }}
+      - name: backups
+        mountPath: /backups
+      {{- end }}
+volumes:
+  - name: tls
+    secret:
+      secretName: {{ .chart.Values.tls.rootSecret | default (printf "%s-root" .chart.Release.Name) | quote }}
+      defaultMode: 0440
+  - name: tmp
+    emptyDir:
+      sizeLimit: 256Mi
+  {{- if and $destination $backup.volumeClaim }}
+  - name: backups
+    persistentVolumeClaim:
+      claimName: {{ quote $backup.volumeClaim }}
+  {{- end }}
+{{- end }}
