@@ -30,11 +30,11 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           environment-name: kubernetes
-          create-args: kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 seaweedfs
+          create-args: kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2
           init-shell: none
-      - name: Put Kubernetes, Helm and SeaweedFS on the path
+      - name: Put Kubernetes and Helm on the path
         shell: bash
-        run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/{kube*,helm,weed} /usr/local/bin/
+        run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/{kube*,helm} /usr/local/bin/
       - run: .ci/run -Pfull
       - name: Run the torture test with a new seed
         if: ${{ !cancelled() }}
