@@ -6,6 +6,7 @@ import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ReadinessRegistry;
 import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.rpc.monitor.StatusRegistry;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.time.TimeSource;
 import io.grpc.ChannelCredentials;
@@ -28,6 +29,7 @@ import java.util.Set;
  * @param connectionLimits bound the connections that the server accepts
  * @param accessControl authenticates and authorizes callers; it is enabled if the port has TLS
  * @param readiness receives the server's readiness check
+ * @param statuses receives the source of the server's status
  * @param condition whether the server is reachable and has the right time
  * @param scheduler the source of threads, timers and randomness
  */
@@ -39,6 +41,7 @@ public record ServerEnvironment(
         ConnectionLimits connectionLimits,
         AccessControl accessControl,
         ReadinessRegistry readiness,
+        StatusRegistry statuses,
         ServerCondition condition,
         TaskScheduler scheduler) {
     /** A registry that turns metrics off. Hot paths compare with it and skip their timing. */
@@ -54,6 +57,7 @@ public record ServerEnvironment(
                     ConnectionLimits.DEFAULT,
                     AccessControl.DISABLED,
                     ReadinessRegistry.NONE,
+                    StatusRegistry.NONE,
                     ServerCondition.UNMONITORED,
                     TaskScheduler.SYSTEM);
 
@@ -74,6 +78,7 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
+                statuses,
                 condition,
                 scheduler);
     }
@@ -87,6 +92,7 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
+                statuses,
                 condition,
                 value);
     }
@@ -100,6 +106,7 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
+                statuses,
                 condition,
                 scheduler);
     }
@@ -113,6 +120,7 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
+                statuses,
                 condition,
                 scheduler);
     }
@@ -126,6 +134,7 @@ public record ServerEnvironment(
                 value,
                 accessControl,
                 readiness,
+                statuses,
                 condition,
                 scheduler);
     }
@@ -139,6 +148,7 @@ public record ServerEnvironment(
                 connectionLimits,
                 value,
                 readiness,
+                statuses,
                 condition,
                 scheduler);
     }
@@ -151,6 +161,21 @@ public record ServerEnvironment(
                 channelCredentials,
                 connectionLimits,
                 accessControl,
+                value,
+                statuses,
+                condition,
+                scheduler);
+    }
+
+    public ServerEnvironment withStatuses(StatusRegistry value) {
+        return new ServerEnvironment(
+                clock,
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                accessControl,
+                readiness,
                 value,
                 condition,
                 scheduler);
@@ -169,6 +194,7 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 readiness,
+                statuses,
                 new ServerCondition(value),
                 scheduler);
     }

@@ -15,6 +15,7 @@ import io.flaredb.console.keys.ConsoleUser;
 import io.flaredb.console.keys.EtcdBrowser;
 import io.flaredb.console.keys.EtcdBrowserProvider;
 import io.flaredb.console.keys.KeyBrowser;
+import io.flaredb.console.keys.KeyTree;
 import io.flaredb.console.keys.LeaseBrowser;
 import io.flaredb.console.keys.LockSearch;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -74,6 +75,11 @@ final class ConsoleBackend implements AutoCloseable {
         return client;
     }
 
+    /** Returns an empty result until there is a recent health check. Never blocks. */
+    Optional<ClusterOverview> overview() {
+        return cluster.report().map(ClusterOverview::of);
+    }
+
     /** Returns the response, which {@link ConsoleJson} can encode. */
     Object execute(ConsoleOperation operation, ConsoleUser user, JsonRequest request) {
         if (request.has("etcd")) {
@@ -81,8 +87,8 @@ final class ConsoleBackend implements AutoCloseable {
         }
         KeyBrowser keys = new KeyBrowser(user, request.flag("raw"));
         return switch (operation) {
-            case SESSION -> user.describe();
-            case OVERVIEW -> cluster.report().map(ClusterOverview::of);
+            case SESSION, OVERVIEW ->
+                    throw new IllegalArgumentException(operation + " needs no backend");
             case REGIONS ->
                     cluster.report()
                             .map(report ->
@@ -97,6 +103,7 @@ final class ConsoleBackend implements AutoCloseable {
                             user.db().cluster().regions().stream()
                                     .map(each -> each.range().startInclusive()));
             case KEYS -> keys.list(request.range());
+            case TREE -> KeyTree.children(keys, request.prefix(), request.range());
             case GET -> keys.get(request.bytes("key"));
             case PUT ->
                     keys.put(
@@ -124,6 +131,7 @@ final class ConsoleBackend implements AutoCloseable {
                         name -> provider.open(user, client(CallerIdentity.NODE), name));
         return switch (operation) {
             case KEYS -> browser.keys(request.range());
+            case TREE -> KeyTree.children(browser, request.prefix(), request.range());
             case GET -> browser.get(request.bytes("key"));
             case LEASES -> browser.leases(request.has("after") ? request.etcdLease("after") : 0);
             case LEASE -> browser.lease(request.etcdLease("id"));

@@ -9,6 +9,7 @@ enum ConsoleOperation {
     REGIONS,
     SPACES,
     KEYS,
+    TREE,
     GET,
     PUT,
     DELETE,
@@ -19,6 +20,11 @@ enum ConsoleOperation {
 
     String path() {
         return "/api/" + name().toLowerCase(Locale.ROOT);
+    }
+
+    /** Returns whether the request is served before the node has joined its cluster. */
+    boolean isServedWhileStarting() {
+        return this == SESSION || this == OVERVIEW;
     }
 
     /** Returns whether the response comes from the memory of this process. */

@@ -71,12 +71,17 @@ record JsonRequest(JsonObject fields) {
         return has("feed") ? field("feed", "a UUID", UUID::fromString) : null;
     }
 
+    /** Returns an empty prefix if the field is absent. */
+    Bytes prefix() {
+        return has("prefix") ? bytes("prefix") : Bytes.EMPTY;
+    }
+
     /**
      * Returns the keys that start with {@code prefix} and are not below {@code from}. Both are
      * optional.
      */
     KeyRange range() {
-        KeyRange range = has("prefix") ? KeyRange.startingWith(bytes("prefix")) : KeyRange.ALL;
+        KeyRange range = KeyRange.startingWith(prefix());
         return has("from") ? range.intersect(new KeyRange(bytes("from"), Bytes.EMPTY)) : range;
     }
 

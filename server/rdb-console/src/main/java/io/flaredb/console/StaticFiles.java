@@ -57,10 +57,12 @@ final class StaticFiles {
                         "console.css",
                         "editor.js",
                         "format.js",
+                        "json.js",
                         "keys.js",
                         "leases.js",
                         "locks.js",
                         "logo.svg",
+                        "nodes.js",
                         "overview.js",
                         "regions.js",
                         "route.js")

@@ -1,5 +1,6 @@
 package io.flaredb.console;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
@@ -9,6 +10,9 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.console.cluster.ClusterOverview;
+import io.flaredb.console.cluster.LocalNodeCache;
+import io.flaredb.console.cluster.NodeOverview;
 import io.flaredb.console.keys.ConsoleUser;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
@@ -18,12 +22,15 @@ import io.flaredb.rpc.auth.OnBehalfOf;
 import io.flaredb.rpc.http.HttpCall;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.http.HttpRoute;
+import io.flaredb.rpc.monitor.StatusRegistry;
 import io.grpc.StatusException;
 import io.micrometer.core.instrument.Counter;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
@@ -55,11 +62,16 @@ public final class WebConsole implements AutoCloseable {
 
     private final Counter requests;
 
+    private final LocalNodeCache node = new LocalNodeCache(System::nanoTime);
+
     /** Null before {@link #start} and after {@link #close}. */
     private volatile @Nullable ConsoleBackend backend;
 
+    private volatile boolean closed;
+
     /**
-     * Creates a console. It holds no resources and its API is unavailable until {@link #start}.
+     * Creates a console. Until {@link #start}, it holds no resources and serves only the overview
+     * of this node, because a node that restarts without a quorum waits for one.
      *
      * @param hosts the names at which browsers may open it, besides localhost and the IP address on
      *     which a request arrives
@@ -79,6 +91,11 @@ public final class WebConsole implements AutoCloseable {
                         .counter("flaredb.console.requests", "API requests of the web console");
     }
 
+    /** Returns the registry in which the servers of this process publish their status. */
+    public StatusRegistry statuses() {
+        return node;
+    }
+
     /** Returns the handler of each path. */
     public Map<String, HttpRoute> routes() {
         Map<String, HttpRoute> routes = new HashMap<>();
@@ -96,7 +113,7 @@ public final class WebConsole implements AutoCloseable {
         return routes;
     }
 
-    /** Enables the API. The console connects to the endpoints only while it is in use. */
+    /** Enables the whole API. The console connects to the endpoints only while it is in use. */
     public void start(List<HostAndPort> endpoints) {
         String list =
                 endpoints.stream()
@@ -132,7 +149,7 @@ public final class WebConsole implements AutoCloseable {
             return reject(415, "the content type must be application/json");
         }
         ConsoleBackend current = backend;
-        if (current == null) {
+        if (closed || (current == null && !operation.isServedWhileStarting())) {
             return reject(
                     503,
                     "this node is not serving: it is starting or stopping, or it is waiting for other nodes or for 'flaredb init'");
@@ -143,7 +160,9 @@ public final class WebConsole implements AutoCloseable {
             CallerIdentity caller = call.authenticate(access);
             user =
                     new ConsoleUser(
-                            caller, access.privilegesOf(caller), () -> current.client(caller));
+                            caller,
+                            access.privilegesOf(caller),
+                            () -> Objects.requireNonNull(current).client(caller));
         } catch (StatusException e) {
             return CompletableFuture.completedFuture(HttpReply.unauthenticated(e.getStatus()));
         }
@@ -157,18 +176,43 @@ public final class WebConsole implements AutoCloseable {
     }
 
     private HttpReply execute(
-            ConsoleBackend current, ConsoleOperation operation, ConsoleUser user, HttpCall call) {
+            @Nullable ConsoleBackend current,
+            ConsoleOperation operation,
+            ConsoleUser user,
+            HttpCall call) {
         try {
+            JsonRequest request = JsonRequest.parse(call.body());
             return ConsoleJson.reply(
-                    current.execute(operation, user, JsonRequest.parse(call.body())));
+                    switch (operation) {
+                        case SESSION -> user.describe();
+                        case OVERVIEW -> overview(current, user);
+                        default ->
+                                Objects.requireNonNull(current).execute(operation, user, request);
+                    });
         } catch (FlareDbException e) {
             return HttpReply.text(statusOf(e), e.getMessage());
         } catch (IllegalStateException e) {
-            if (backend != null) {
+            if (!closed) {
                 throw e;
             }
             return HttpReply.text(503, "this node is stopping");
         }
+    }
+
+    /**
+     * The response for the overview page.
+     *
+     * @param starting whether the node has yet to join its cluster
+     * @param cluster empty while the node is starting, and until a health check has ended
+     */
+    private record OverviewPage(
+            boolean starting, Optional<NodeOverview> node, Optional<ClusterOverview> cluster) {}
+
+    private OverviewPage overview(@Nullable ConsoleBackend current, ConsoleUser user) {
+        return new OverviewPage(
+                current == null,
+                node.report().map(report -> NodeOverview.of(report, user.readable(KeyRange.ALL))),
+                current == null ? Optional.empty() : current.overview());
     }
 
     private static int statusOf(FlareDbException failure) {
@@ -189,6 +233,7 @@ public final class WebConsole implements AutoCloseable {
     /** Closes the console's clients. Idempotent. */
     @Override
     public synchronized void close() {
+        closed = true;
         ConsoleBackend current = backend;
         backend = null;
         if (current != null) {

@@ -7,12 +7,14 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.http.HttpCall;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.http.HttpRoute;
+import io.flaredb.rpc.monitor.ServerStatus;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
@@ -108,6 +110,18 @@ class WebConsoleTest {
         start();
         console.close();
         assertThat(call("keys", "{}")).startsWith("503 ");
+    }
+
+    @Test
+    void showsOnlyItsOwnNodeBeforeItStarts() {
+        console.statuses().add(() -> new ServerStatus("self:1", List.of(), Optional.empty()));
+        assertThat(call("overview", "{}"))
+                .startsWith("200 {'starting':true,'node':{'address':'self:1'")
+                .contains("heapUsedBytes")
+                .doesNotContain("'cluster'");
+        assertThat(call("regions", "{}")).startsWith("503 ");
+        console.close();
+        assertThat(call("overview", "{}")).startsWith("503 ");
     }
 
     @Test

@@ -10,16 +10,20 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.monitor.ServerStatus.LocalReplica;
+import io.flaredb.rpc.monitor.ServerStatus.LocalStore;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.ReadPool;
@@ -50,6 +54,7 @@ import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.rpc.RegionService;
 import io.flaredb.server.stall.StallProbe;
+import io.flaredb.server.traffic.RequestErrors;
 import io.flaredb.server.traffic.TrafficMeter;
 import io.flaredb.server.transaction.TransactionCoordinator;
 import io.flaredb.server.watch.WatchHandler;
@@ -66,6 +71,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -513,6 +519,37 @@ public final class StoreNode implements AutoCloseable {
                                 engine.applyState(stored.getKey()).bounds()))
                 .filter(region -> RegionDescriptors.peerOn(region, identity.storeId()) != null)
                 .toList();
+    }
+
+    /** Returns the state that the store knows without the placement driver. */
+    LocalStore localStatus() {
+        boolean started = runtime != null;
+        List<RegionPeer> running = List.copyOf(regions());
+        List<LocalReplica> replicas =
+                started
+                        ? running.stream()
+                                .map(region ->
+                                        replicaOf(region.descriptor(), region.state().leader()))
+                                .toList()
+                        : storedRegions().stream().map(region -> replicaOf(region, null)).toList();
+        return new LocalStore(
+                assignedIdentity().storeId(),
+                started,
+                engine.stats().freeDiskBytes(),
+                traffic.totals(running.stream().map(RegionPeer::requestCounts).toList()),
+                replicas);
+    }
+
+    private static LocalReplica replicaOf(Region region, @Nullable RaftPeer leader) {
+        return new LocalReplica(
+                region.getId(),
+                RegionDescriptors.rangeOf(region),
+                region.getPeersList().stream().map(Peer::getStoreId).toList(),
+                leader == null ? OptionalLong.empty() : OptionalLong.of(leader.storeId()));
+    }
+
+    RequestErrors requestErrors() {
+        return traffic.errors();
     }
 
     /** Creates the service for region administration. */

@@ -14,6 +14,7 @@ import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.monitor.ServerStatus;
 import io.flaredb.rpc.peer.PeerMonitor;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.tunnel.TunnelService;
@@ -33,6 +34,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -121,7 +123,7 @@ public final class StoreServer implements AutoCloseable {
         loops = new EventLoops();
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
-        admission = new AdmissionControl(loops, options.environment());
+        admission = new AdmissionControl(loops, options.environment(), node.requestErrors());
         services.add(
                 checkingTargetHost(
                         admission.guard(kvService, KvService.OVERLOADED), requested.advertised()));
@@ -196,6 +198,12 @@ public final class StoreServer implements AutoCloseable {
                         cluster,
                         () -> node.identity().clusterId(),
                         options.readLimits().maxResponseBytes());
+        options.environment().statuses().add(this::status);
+    }
+
+    private ServerStatus status() {
+        return new ServerStatus(
+                address().toString(), peers.contacts(), Optional.of(node.localStatus()));
     }
 
     /** Uses the checkpoint, which is available before a restarted store has reached the PD. */

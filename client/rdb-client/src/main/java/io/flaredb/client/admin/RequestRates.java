@@ -5,9 +5,21 @@ package io.flaredb.client.admin;
  *
  * <p>A request counts once in each region that executes it, regardless of its number of keys. A CAS
  * conflict and a transaction's commit count as writes. Failed requests, health checks, watches,
- * lease operations, expiry and restores do not count.
+ * lease operations, expiry and restores are neither reads nor writes.
+ *
+ * <p>Failed and rejected requests count at the store to which the client sent them, once per
+ * attempt. They include lease operations and the etcd API. Both rates are 0 for a region or a
+ * range.
+ *
+ * @param failedPerSecond requests that timed out, found no leader or ended with a server error.
+ *     Invalid and denied requests, conflicts and redirects do not count.
+ * @param rejectedPerSecond requests that were rejected because of overload, a quota or a full disk
  */
-public record RequestRates(double readsPerSecond, double writesPerSecond) {
+public record RequestRates(
+        double readsPerSecond,
+        double writesPerSecond,
+        double failedPerSecond,
+        double rejectedPerSecond) {
     /** The rates of an idle region, store or cluster. */
-    public static final RequestRates ZERO = new RequestRates(0, 0);
+    public static final RequestRates ZERO = new RequestRates(0, 0, 0, 0);
 }

@@ -1,5 +1,6 @@
 package io.flaredb.client.admin;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
@@ -73,6 +74,7 @@ public record StoreInfo(
      *     clock is wrong. Empty for a healthy store.
      * @param rates the recent requests that the store has executed; zero if it has stopped
      *     reporting
+     * @param process the resources that the store's process uses; empty for an embedded store
      */
     public record Stats(
             long capacityBytes,
@@ -81,5 +83,22 @@ public record StoreInfo(
             int regionCount,
             boolean writable,
             String impairment,
-            RequestRates rates) {}
+            RequestRates rates,
+            Optional<ProcessStats> process) {}
+
+    /**
+     * The resources that a store's process uses.
+     *
+     * @param cpuUsedCores the CPU time per second since the previous heartbeat; 1 is one busy core
+     * @param cpuCores the cores that the process may use
+     * @param heapUsedBytes includes garbage that has not been collected yet
+     * @param residentBytes the physical memory of the whole process; reported only on Linux
+     */
+    public record ProcessStats(
+            Duration uptime,
+            double cpuUsedCores,
+            int cpuCores,
+            long heapUsedBytes,
+            long heapMaxBytes,
+            OptionalLong residentBytes) {}
 }

@@ -56,6 +56,11 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         }
     }
 
+    /** Returns the status of the {@link #recordAs} that this thread is running, or null. */
+    public static @Nullable Status actualStatus() {
+        return ACTUAL_STATUS.get();
+    }
+
     private final class CallTracer extends ServerStreamTracer {
         private final long startNanos = registry.config().clock().monotonicTime();
         private volatile @Nullable MethodDescriptor<?, ?> method; // null unless the server has it

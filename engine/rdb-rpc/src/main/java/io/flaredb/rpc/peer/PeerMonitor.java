@@ -10,6 +10,8 @@ import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
+import io.flaredb.rpc.monitor.ServerStatus.PeerContact;
+import io.flaredb.rpc.monitor.ServerStatus.Reachability;
 import io.flaredb.rpc.peer.PeerLink.Sample;
 import io.grpc.BindableService;
 import io.grpc.ChannelCredentials;
@@ -168,6 +170,30 @@ public final class PeerMonitor implements AutoCloseable {
     /** Returns the PeerProbe service of nodepb.proto. */
     public BindableService service() {
         return new ProbeService();
+    }
+
+    /**
+     * Returns the other servers, or the seeds if none is known, ordered by address. Never blocks.
+     */
+    public List<PeerContact> contacts() {
+        List<String> known = others(sources.stream().flatMap(Supplier::get));
+        return (known.isEmpty() ? others(seeds.stream().map(HostAndPort::toString)) : known)
+                .stream().map(peer -> new PeerContact(peer, reachabilityOf(peer))).toList();
+    }
+
+    private List<String> others(Stream<String> servers) {
+        return servers.filter(server -> !server.isEmpty() && !server.equals(address))
+                .distinct()
+                .sorted()
+                .toList();
+    }
+
+    private Reachability reachabilityOf(String peer) {
+        PeerLink link = links.get(peer);
+        if (link == null) {
+            return Reachability.NOT_PROBED;
+        }
+        return link.sample() == null ? Reachability.UNREACHABLE : Reachability.REACHABLE;
     }
 
     /** Evaluates the previous pings, and sends the next ones. */

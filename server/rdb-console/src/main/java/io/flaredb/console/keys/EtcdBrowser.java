@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * Reads the keys and leases of an etcd key space as a user of the console. Methods block, and throw
  * {@link io.flaredb.client.FlareDbException}. Lease IDs are hexadecimal, as in etcdctl.
  */
-public interface EtcdBrowser {
+public interface EtcdBrowser extends KeyTree.KeySource {
     int PAGE_SIZE = 50;
 
     /** A key. The value is null if it was not read. */
@@ -21,7 +21,8 @@ public interface EtcdBrowser {
             long createRevision,
             long modRevision,
             @Nullable ValueExcerpt value,
-            @Nullable String lease) {}
+            @Nullable String lease)
+            implements KeyTree.Leaf {}
 
     /** Consecutive keys, and the first key of the next page if there is one. */
     record KeyListing(List<Key> rows, @Nullable Bytes next) {}

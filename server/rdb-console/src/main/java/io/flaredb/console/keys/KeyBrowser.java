@@ -21,11 +21,11 @@ import org.jspecify.annotations.Nullable;
  * Lists, reads and edits the keys of one key space. Raw keys have no version, so they are
  * read-only.
  */
-public final class KeyBrowser {
+public final class KeyBrowser implements KeyTree.KeySource {
     static final int PAGE_KEYS = 50;
 
     /** After this many bytes of values, the rest of a page is listed without values. */
-    static final int PAGE_VALUE_BYTES = 1 << 20;
+    public static final int PAGE_VALUE_BYTES = 1 << 20;
 
     /** A key. The version is 0 for a raw key, and the value is null if it was not read. */
     public record Row(
@@ -34,7 +34,8 @@ public final class KeyBrowser {
             @Nullable ValueExcerpt value,
             Optional<Duration> ttl,
             Optional<LeaseId> lease,
-            boolean writable) {}
+            boolean writable)
+            implements KeyTree.Leaf {}
 
     /** Consecutive keys, and the first key of the next page if there is one. */
     public record Listing(List<Row> rows, @Nullable Bytes next) {}
@@ -68,6 +69,12 @@ public final class KeyBrowser {
         }
         Bytes next = rows.size() > PAGE_KEYS ? rows.removeLast().key() : null;
         return new Listing(rows, next);
+    }
+
+    @Override
+    public Optional<Row> first(KeyRange range, boolean keysOnly) {
+        return Optional.ofNullable(Iterables.getFirst(scan(range, 1, keysOnly), null))
+                .map(entry -> row(entry, keysOnly ? null : ValueExcerpt.preview(entry.value())));
     }
 
     public Optional<Row> get(Bytes key) {

@@ -42,6 +42,9 @@ export function toText(excerpt) {
   return text === null || /[\x00-\x08\x0b-\x1f\x7f]/.test(text) ? null : text;
 }
 
+/** Returns a value as text, including any control characters, or null if it is not valid UTF-8. */
+export const toUtf8 = (excerpt) => decodeUtf8(atob(excerpt.start));
+
 export const fromText = (text) => btoa(toBinary(text));
 
 export const toHex = (excerpt) => hexPairs(atob(excerpt.start)).join(" ");

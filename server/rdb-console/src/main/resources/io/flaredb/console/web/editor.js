@@ -1,9 +1,10 @@
 // The dialog that shows, creates, edits and deletes a key. Every write is a compare-and-swap.
-import { html, useRef, useState } from "./preact.js";
+import { html, useMemo, useRef, useState } from "./preact.js";
 import { call, useQuery } from "./api.js";
-import { fromHex, fromText, isTruncated, toHex, toText, unescapeBytes } from "./bytes.js";
+import { fromHex, fromText, isTruncated, toHex, toText, toUtf8, unescapeBytes } from "./bytes.js";
 import { Dialog, Empty, ErrorNotice, Facts, LeaseLink, Loaded, Toggle } from "./components.js";
 import { duration, integer, size } from "./format.js";
+import { formatJson } from "./json.js";
 import { etcdSpace } from "./route.js";
 
 const MAX_VALUE_BYTES = 64 * 1024;
@@ -41,7 +42,18 @@ function Conflict({ current: { version, value }, onAccept }) {
     </div>`;
 }
 
+/** Returns a draft as formatted JSON, or null. The result is only displayed, and never saved. */
+function formatDraft(draft) {
+  try {
+    return formatJson(draft.hex ? (toUtf8(valueOf(draft)) ?? "") : draft.text);
+  } catch {
+    return null; // Saving reports the invalid hexadecimal digits.
+  }
+}
+
 function ValueField({ draft, readOnly, onChange, onError }) {
+  const json = useMemo(() => formatDraft(draft), [draft]);
+  const [formatted, setFormatted] = useState(json !== null);
   function convert(hex) {
     try {
       const value = valueOf(draft);
@@ -53,12 +65,19 @@ function ValueField({ draft, readOnly, onChange, onError }) {
     }
   }
   const type = (event) => onChange({ ...draft, text: event.target.value });
-  return html`
+  const editor = html`
     <label>
       Value
       <textarea rows="8" spellcheck=${false} readonly=${readOnly} value=${draft.text} onInput=${type} />
-    </label>
-    <${Toggle} label="Hexadecimal" checked=${draft.hex} onChange=${convert} />`;
+    </label>`;
+  const hint = `Clear the box to ${readOnly ? "see" : "edit"} the exact value. Formatting is never saved.`;
+  return html`
+    ${formatted ? html`<pre class="json" tabindex="0" role="group" aria-label="Formatted value">${json}</pre>` : editor}
+    <div class="toolbar">
+      ${!formatted && html`<${Toggle} label="Hexadecimal" checked=${draft.hex} onChange=${convert} />`}
+      ${json !== null && html`<${Toggle} label="Format JSON" checked=${formatted} onChange=${setFormatted} />`}
+      ${formatted && html`<small>${hint}</small>`}
+    </div>`;
 }
 
 function DeleteButton({ disabled, onDelete }) {

@@ -18,6 +18,8 @@ export function size(bytes) {
   return `${power ? significant(bytes / 1024 ** power) : bytes} ${units[power]}`;
 }
 
+export const percent = new Intl.NumberFormat("en", { style: "percent" }).format;
+
 export function duration(ms) {
   if (ms < 1_000) return `${significant(ms)} ms`;
   if (ms < 60_000) return `${Math.round(ms / 100) / 10} s`;

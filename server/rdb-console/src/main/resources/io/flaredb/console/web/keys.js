@@ -1,4 +1,4 @@
-// The keys page: a listing by prefix, and its live changes.
+// The keys page: a listing by prefix or as a tree, and its live changes.
 import { html } from "./preact.js";
 import { POLL_MS, call, useEtcdSpaces, useLoader, useQuery } from "./api.js";
 import { escapeBytes, unescapeBytes } from "./bytes.js";
@@ -37,6 +37,33 @@ const CHANGE_COLUMNS = [
   VERSION,
 ];
 
+const folderLink = (prefix) => linkWith({ prefix, from: null });
+
+/** Names each row relative to the current folder, and leaves the other cells of a folder empty. */
+function treeColumns([key, ...others], folder) {
+  function name(row) {
+    const path = escapeBytes(row.key);
+    const href = row.folder ? folderLink(path) : linkWith({ key: path });
+    const label = path.slice(folder.length) || "(this prefix)";
+    return html`<a class="key ${row.folder ? "folder" : "leaf"}" href=${href} title=${path}>${label}</a>`;
+  }
+  const ofLeaf = (column) => ({ ...column, cell: (row) => !row.folder && column.cell(row) });
+  return [{ ...key, cell: name }, ...others.map(ofLeaf)];
+}
+
+function Breadcrumbs({ root, folder }) {
+  const names = folder.match(/[^/]*\//g) ?? [];
+  const crumb = (name, index) =>
+    html`<a class="key" href=${folderLink(names.slice(0, index + 1).join(""))}>${name}</a>`;
+  return html`<span class="crumbs"><a href=${folderLink(null)}>${root}</a>${names.map(crumb)}</span>`;
+}
+
+async function listKeys(request) {
+  if (!request.tree) return call("keys", request);
+  const { rows, next } = await call("tree", request);
+  return { rows: rows.map(({ key, leaf }) => leaf ?? { key, folder: true }), next };
+}
+
 async function pollChanges(prefix, previous) {
   const batch = await call("changes", { prefix, feed: previous?.feed });
   const gap = previous && previous.feed !== batch.feed ? [{ type: "gap" }] : [];
@@ -73,7 +100,7 @@ async function findEtcdSpace(prefix) {
 /** Unless the user has chosen a key space, a search that finds no CAS key continues in those of etcd. */
 async function loadKeys(request, mayContinue) {
   const page = location.hash;
-  const listing = await call("keys", request);
+  const listing = await listKeys(request);
   const space = mayContinue && listing.rows.length === 0 && (await findEtcdSpace(request.prefix).catch(() => null));
   if (!space || location.hash !== page) return listing;
   location.replace(linkWith({ space }));
@@ -86,8 +113,9 @@ export function Keys({ params, user }) {
   const cas = !raw && !etcd;
   const space = cas ? "cas" : params.space;
   const follow = cas && Boolean(params.follow);
-  const request = { raw, etcd, follow, prefix: unescapeBytes(params.prefix), from: unescapeBytes(params.from) };
-  const isPlainSearch = Object.keys(params).every((name) => name === "prefix");
+  const tree = Boolean(params.tree);
+  const request = { raw, etcd, follow, tree, prefix: unescapeBytes(params.prefix), from: unescapeBytes(params.from) };
+  const isPlainSearch = Object.keys(params).every((name) => name === "prefix" || name === "tree");
   const query = useLoader(
     () => loadKeys(request, isPlainSearch),
     request,
@@ -105,14 +133,18 @@ export function Keys({ params, user }) {
   const scope = !user.readsAllKeys && html`<small>Only the keys that ${user.name} may read</small>`;
   const [kind, columns] = etcd ? ["etcd", ETCD_COLUMNS] : raw ? ["raw", RAW_COLUMNS] : ["CAS", CAS_COLUMNS];
   const empty = params.prefix ? `No keys start with “${params.prefix}”.` : `There are no ${kind} keys.`;
+  const folder = escapeBytes(request.prefix).replace(/[^/]*$/, "");
+  const title = tree ? html`<${Breadcrumbs} root=${spaces[space]} folder=${folder} />` : spaces[space];
+  const shown = tree ? treeColumns(columns, folder) : columns;
   const content = ({ rows, next }) => html`
-    <${Card} title=${spaces[space]} actions=${scope}>
-      <${Table} label="Keys" columns=${columns} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />
+    <${Card} title=${title} actions=${scope}>
+      <${Table} label="Keys" columns=${shown} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />
     <//>
     <${Pager} name="from" current=${params.from} next=${next && escapeBytes(next)} />`;
   return html`
     <${SearchForm} label="Key prefix" value=${params.prefix} onSearch=${search}>
       <${Select} label="Key space" options=${spaces} value=${space} onChange=${selectSpace} />
+      <${Toggle} label="Tree" checked=${tree} onChange=${(tree) => navigate({ tree, from: null })} />
       ${cas && html`<${Toggle} label="Follow live" checked=${follow} onChange=${(follow) => navigate({ follow })} />`}
       ${cas && html`<a class="button primary" href=${linkWith({ create: true })}>New key</a>`}
     <//>

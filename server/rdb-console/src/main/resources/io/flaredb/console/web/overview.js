@@ -1,14 +1,24 @@
 // The overview page: health, load, nodes and events.
 import { html } from "./preact.js";
-import { useClusterView } from "./api.js";
+import { POLL_MS, useQuery } from "./api.js";
 import { LineChart } from "./charts.js";
 import { Badge, Card, Empty, Loaded, Table } from "./components.js";
-import { capitalize, compact, duration, enumName, integer, plural, rate, size, timestamp } from "./format.js";
+import { capitalize, compact, duration, enumName, integer, plural, rate, timestamp } from "./format.js";
+import { LocalNode, Nodes } from "./nodes.js";
 
 const THROUGHPUT = [
   { label: "Reads", color: "reads", of: (sample) => sample.rates?.readsPerSecond },
   { label: "Writes", color: "writes", of: (sample) => sample.rates?.writesPerSecond },
 ];
+const ERRORS = [
+  { label: "Failed", color: "failed", of: (sample) => sample.rates?.failedPerSecond },
+  { label: "Rejected", color: "rejected", of: (sample) => sample.rates?.rejectedPerSecond },
+];
+const ALL_RATES = [...THROUGHPUT, ...ERRORS];
+/** The verdict averages over this many samples, because rejections come in bursts. */
+const RECENT_SAMPLES = 5;
+/** A smaller share of errors does not change the verdict. */
+const MIN_ERROR_SHARE = 0.01;
 const LATENCY = [
   { label: "Read p50", color: "reads", of: (sample) => sample.readLatency?.p50 },
   { label: "p99", color: "reads", dashed: true, of: (sample) => sample.readLatency?.p99 },
@@ -16,12 +26,25 @@ const LATENCY = [
   { label: "p99", color: "writes", dashed: true, of: (sample) => sample.writeLatency?.p99 },
 ];
 
+/** Returns the headline and the explanation if many recent requests have failed or were rejected. */
+function requestTrouble(activity) {
+  const recent = activity.slice(-RECENT_SAMPLES);
+  const [reads, writes, failed, rejected] = ALL_RATES.map(
+    ({ of }) => recent.reduce((sum, sample) => sum + of(sample), 0) / Math.max(1, recent.length),
+  );
+  if (failed + rejected < Math.max(1, MIN_ERROR_SHARE * (reads + writes))) return null;
+  return [
+    rejected > failed ? "The cluster is rejecting requests" : "Requests are failing",
+    `In the last 10 s, ${rate(rejected)} requests per second were rejected and ${rate(failed)} failed.`,
+  ];
+}
+
 /** Returns the tone, the headline and the explanation of the cluster's health. */
-function verdict({ available, pdAvailable, findingCount, regions, stores, members }) {
+function verdict({ available, pdAvailable, findingCount, regions, stores, members, activity }) {
   if (!pdAvailable) {
     const explanation =
       "The placement driver does not respond: it is electing a leader, is overloaded, or has lost its majority. " +
-      "The data below is the last known state.";
+      "The figures of this node are current.";
     return ["bad", "The cluster is unavailable from this node", explanation];
   }
   const total = plural(
@@ -39,6 +62,8 @@ function verdict({ available, pdAvailable, findingCount, regions, stores, member
       `${up} ${regions.UNAVAILABLE ?? 0} of ${total} failed the check.`,
     ];
   }
+  const trouble = requestTrouble(activity);
+  if (trouble) return ["warn", trouble[0], `${up} ${trouble[1]}`];
   if (findingCount > 0) {
     const degraded = regions.UNDER_REPLICATED ? `${regions.UNDER_REPLICATED} of ${total} short of a replica.` : "";
     return ["warn", "The cluster is serving all keys, but needs attention", `${up} ${degraded}`];
@@ -65,47 +90,6 @@ function Health({ cluster, stale }) {
     </section>`;
 }
 
-/** Returns the tone and the name of a node's state. A PD member is probed, so its state is the more recent. */
-function nodeState({ store, member }) {
-  if (store && store.lifecycle !== "ACTIVE") return ["", enumName(store.lifecycle)];
-  if (store && store.state !== "UP") return ["bad", enumName(store.state)];
-  if (member && member.state !== "UP") return [member.state === "JOINING" ? "warn" : "bad", enumName(member.state)];
-  if (store?.stats?.writable === false) return ["bad", "Rejects writes"];
-  return store?.stats?.impairment ? ["warn", "Impaired"] : ["good", "Up"];
-}
-
-function Nodes({ cluster: { stores, members, leaders }, known }) {
-  const rows = [
-    ...stores.map((store) => ({ store, member: members.find((member) => member.address === store.address) })),
-    ...members
-      .filter(({ address }) => !stores.some((store) => store.address === address))
-      .map((member) => ({ member })),
-  ];
-  function state(node) {
-    const [tone, name] = known ? nodeState(node) : ["", "Unknown"];
-    return html`<${Badge} tone=${tone}>${name}<//>`;
-  }
-  const roles = ({ store, member }) =>
-    [store && `Store ${store.id}`, member && (member.leader ? "PD leader" : "PD member")].filter(Boolean).join(", ");
-  const statistic = (title, of) => ({
-    title,
-    style: "number",
-    cell: ({ store }) => (store?.stats ? of(store.stats, store.id) : "–"),
-  });
-  const columns = [
-    { title: "Address", cell: ({ store, member }) => html`<code>${(store ?? member).address || "replaced"}</code>` },
-    { title: "State", cell: state },
-    { title: "Roles", cell: roles },
-    { title: "Version", cell: ({ store, member }) => (store ?? member).version?.software },
-    statistic("Replicas", (stats) => integer(stats.regionCount)),
-    statistic("Leaders", (_, id) => integer(leaders[id] ?? 0)),
-    statistic("Reads/s", (stats) => rate(stats.rates.readsPerSecond)),
-    statistic("Writes/s", (stats) => rate(stats.rates.writesPerSecond)),
-    statistic("Free disk", (stats) => size(stats.availableBytes)),
-  ];
-  return html`<${Table} label="Nodes" columns=${columns} rows=${rows} empty="No nodes are known." />`;
-}
-
 const EVENT_COLUMNS = [
   { title: "Time", cell: (event) => timestamp(event.time) },
   {
@@ -120,19 +104,64 @@ const Plot = (props) => html`
     ${props.samples.length ? html`<${LineChart} ...${props} />` : html`<${Empty}>No samples yet.<//>`}
   <//>`;
 
-export function Overview() {
-  const query = useClusterView("overview", {});
-  const content = (cluster) => html`
-    <${Health} cluster=${cluster} stale=${query.error} />
-    <div class="columns ${cluster.pdAvailable ? "" : "stale"}">
-      <${Plot} label="Requests per second" samples=${cluster.activity} series=${THROUGHPUT} format=${compact} />
-      <${Plot} label="Latency in the stores" samples=${cluster.activity} series=${LATENCY} format=${duration} />
-    </div>
-    <${Card} title="Nodes"><${Nodes} cluster=${cluster} known=${cluster.pdAvailable && !query.error} /><//>
-    <${Card} title="Recent events">
-      <div class="short">
-        <${Table} label="Events" columns=${EVENT_COLUMNS} rows=${cluster.events} empty="No events yet." />
+const Events = ({ title, events }) => html`
+  <${Card} title=${title}>
+    <div class="short"><${Table} label="Events" columns=${EVENT_COLUMNS} rows=${events} empty="No events yet." /></div>
+  <//>`;
+
+function Cluster({ cluster, current }) {
+  const samples = cluster.activity;
+  const suffix = current ? "" : " (last known)";
+  return html`
+    <div class="stack ${current ? "" : "stale"}">
+      <div class="columns three">
+        <${Plot} label="Requests per second${suffix}" samples=${samples} series=${THROUGHPUT} format=${compact} />
+        <${Plot} label="Errors per second${suffix}" samples=${samples} series=${ERRORS} format=${compact} />
+        <${Plot} label="Latency in the stores${suffix}" samples=${samples} series=${LATENCY} format=${duration} />
       </div>
-    <//>`;
+      <${Nodes} cluster=${cluster} current=${current} />
+      <${Events} title="Recent events${suffix}" events=${cluster.events} />
+    </div>`;
+}
+
+/** Returns whether the serving node sees an outage by itself, before a health check has timed out. */
+const seesOutage = (node) =>
+  node?.store?.leaderlessCount > 0 || Boolean(node?.peers.some((peer) => peer.reachability === "UNREACHABLE"));
+
+/** Replaces the result of the health check while there is none. */
+function Waiting({ starting, node }) {
+  const isNew = !node?.store || node.store.id === "0";
+  const [headline, explanation] = starting
+    ? [
+        "This node is waiting to join its cluster",
+        `It needs a majority of the placement driver's members.${isNew ? " A new cluster needs “flaredb init”." : ""}`,
+      ]
+    : ["Checking the cluster…", "The health check has not ended yet."];
+  return html`
+    <section class="notice health warn">
+      <header><h2 aria-live="polite">${headline}</h2></header>
+      <p>${explanation} ${node && "This page shows what this node knows by itself."}</p>
+    </section>`;
+}
+
+export function Overview() {
+  const query = useQuery("overview", {}, ({ starting, node, cluster }) =>
+    cluster || starting || seesOutage(node) ? POLL_MS : 250,
+  );
+  function content({ starting, node, cluster }) {
+    if (!cluster && !starting && !seesOutage(node)) return html`<p class="empty" role="status">Loading…</p>`;
+    const current = Boolean(cluster?.pdAvailable) && !query.error;
+    const local = () => html`
+      <${LocalNode} node=${node} starting=${starting}>
+        <${Plot} label="Its requests per second" samples=${node.activity} series=${ALL_RATES} format=${compact} />
+      <//>`;
+    const isKnown = current || cluster?.stores.length > 0;
+    const unknown = html`<p class="notice">This console has no earlier state of the whole cluster.</p>`;
+    return html`
+      ${cluster && html`<${Health} cluster=${cluster} stale=${query.error} />`}
+      ${!cluster && !query.error && html`<${Waiting} starting=${starting} node=${node} />`}
+      ${node && !current && !query.error && local()}
+      ${cluster && (isKnown ? html`<${Cluster} cluster=${cluster} current=${current} />` : unknown)}`;
+  }
   return html`<${Loaded} query=${query}>${content}<//>`;
 }

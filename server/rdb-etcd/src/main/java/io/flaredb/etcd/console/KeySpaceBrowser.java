@@ -11,10 +11,11 @@ import io.flaredb.client.lease.Lease;
 import io.flaredb.console.keys.ConsoleUser;
 import io.flaredb.console.keys.EtcdBrowser;
 import io.flaredb.console.keys.EtcdBrowserProvider;
+import io.flaredb.console.keys.KeyBrowser;
 import io.flaredb.console.keys.ValueExcerpt;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
-import io.flaredb.etcd.proto.EntryPageRequest;
+import io.flaredb.etcd.proto.KeyPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
@@ -26,6 +27,7 @@ import io.flaredb.server.proxy.KvProxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -44,39 +46,57 @@ public record KeySpaceBrowser(ConsoleUser user, ExtensionClient cluster, Namespa
     @Override
     public KeyListing keys(KeyRange range) {
         List<Key> rows = new ArrayList<>();
+        long valueBytes = 0;
+        KeyRange rest = range;
+        while (rows.size() <= PAGE_SIZE) {
+            List<Key> page =
+                    firstKeys(
+                            rest,
+                            PAGE_SIZE + 1 - rows.size(),
+                            valueBytes >= KeyBrowser.PAGE_VALUE_BYTES);
+            if (page.isEmpty()) {
+                return new KeyListing(rows, null);
+            }
+            rows.addAll(page);
+            valueBytes +=
+                    page.stream()
+                            .map(Key::value)
+                            .filter(Objects::nonNull)
+                            .mapToLong(ValueExcerpt::sizeBytes)
+                            .sum();
+            rest = new KeyRange(page.getLast().key().next(), range.endExclusive());
+        }
+        return new KeyListing(rows.subList(0, PAGE_SIZE), rows.getLast().key());
+    }
+
+    @Override
+    public Optional<Key> first(KeyRange range, boolean keysOnly) {
+        return firstKeys(range, 1, keysOnly).stream().findFirst();
+    }
+
+    /** Returns one response, from the first readable part of a range that has keys. */
+    private List<Key> firstKeys(KeyRange range, int limit, boolean keysOnly) {
         for (KeyRange part : user.readable(range)) {
             var request =
-                    RangeRequest.newBuilder()
+                    KeyPageRequest.newBuilder()
                             .setKey(boundOf(part.startInclusive()))
                             .setRangeEnd(boundOf(part.endExclusive()))
-                            .setLimit(PAGE_SIZE + 1L - rows.size());
-            KeySpaceResponse response = read(request);
-            boolean hasValues = response.getDeferredCount() == 0;
-            if (!hasValues) { // releases the hold
-                var unused =
-                        read(
-                                KeySpaceRequest.newBuilder()
-                                        .setEntryPage(
-                                                EntryPageRequest.newBuilder()
-                                                        .setHold(response.getHold())
-                                                        .setEntries(
-                                                                response.getDeferred(0).toBuilder()
-                                                                        .clearCount())));
-            }
-            for (KeyValue each :
-                    (hasValues ? response : read(request.setKeysOnly(true)))
-                            .getRange()
-                            .getKvsList()) {
-                rows.add(
-                        keyOf(
-                                each,
-                                hasValues ? ValueExcerpt.preview(bytesOf(each.getValue())) : null));
-            }
-            if (rows.size() > PAGE_SIZE) {
-                return new KeyListing(rows.subList(0, PAGE_SIZE), rows.getLast().key());
+                            .setLimit(limit)
+                            .setKeysOnly(keysOnly);
+            List<KeyValue> entries =
+                    read(KeySpaceRequest.newBuilder().setKeyPage(request)).getRange().getKvsList();
+            if (!entries.isEmpty()) {
+                return entries.stream()
+                        .map(each ->
+                                keyOf(
+                                        each,
+                                        keysOnly
+                                                ? null
+                                                : ValueExcerpt.preview(bytesOf(each.getValue()))))
+                        .toList();
             }
         }
-        return new KeyListing(rows, null);
+        return List.of();
     }
 
     @Override

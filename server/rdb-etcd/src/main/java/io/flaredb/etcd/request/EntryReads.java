@@ -17,10 +17,12 @@ import io.flaredb.etcd.proto.DeferredEntries;
 import io.flaredb.etcd.proto.EntryPage;
 import io.flaredb.etcd.proto.EntryPageRequest;
 import io.flaredb.etcd.proto.HistoryHold;
+import io.flaredb.etcd.proto.KeyPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.server.extension.ExtensionOperation;
 import io.flaredb.server.extension.ExtensionOperation.Permissions;
 import io.flaredb.storage.engine.ExtensionStorage;
@@ -33,6 +35,8 @@ import java.util.concurrent.ThreadLocalRandom;
 
 /** Builds the operations that return entries: ranges, transactions, replays, and their pages. */
 record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storage) {
+    private static final int MAX_KEY_PAGE = 100;
+
     ExtensionOperation range(Permissions permissions, RangeRequest range) {
         KeySpaceReads.Query query =
                 (reader, state, unused, unused2) -> {
@@ -52,6 +56,40 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         return range.getRangeEnd().isEmpty()
                 ? reads.pointRead(permissions, query)
                 : holdingRead(permissions, 0, query);
+    }
+
+    /** Reads the first keys of a range, at a cost that does not depend on the remaining ones. */
+    ExtensionOperation keyPage(Permissions permissions, KeyPageRequest request) {
+        if (request.getLimit() < 1 || request.getLimit() > MAX_KEY_PAGE) {
+            throw new IllegalArgumentException(
+                    "limit is %d; it must be between 1 and %d"
+                            .formatted(request.getLimit(), MAX_KEY_PAGE));
+        }
+        RangeRequest range =
+                RangeRequest.newBuilder()
+                        .setKey(request.getKey())
+                        .setRangeEnd(request.getRangeEnd())
+                        .setKeysOnly(request.getKeysOnly())
+                        .build();
+        EtcdValidator.check(range);
+        return reads.snapshotRead(
+                permissions,
+                (reader, state, unused, responseBytes) -> {
+                    int pageBytes = RangeQuery.pageBytesOf(range);
+                    responseBytes.accept(pageBytes);
+                    var query =
+                            new RangeQuery(
+                                    reader,
+                                    range,
+                                    ChangePosition.after(state.getRevision()),
+                                    pageBytes);
+                    return KeySpaceResponse.newBuilder()
+                            .setRange(
+                                    RangeResponse.newBuilder()
+                                            .addAllKvs(
+                                                    query.page(
+                                                            ByteString.EMPTY, request.getLimit())));
+                });
     }
 
     /** Reads a transaction without writes, or replays the response of an applied write. */

@@ -79,6 +79,7 @@ public final class EtcdStoreExtension implements StoreExtension {
                 yield entries.range(permissionsOf(request, call), request.getRange());
             }
             case ENTRY_PAGE -> entries.page(permissionsOf(request, call), request.getEntryPage());
+            case KEY_PAGE -> entries.keyPage(permissionsOf(request, call), request.getKeyPage());
             case PUT -> {
                 EtcdValidator.check(request.getPut());
                 yield keyOperation(request, call, entries);

@@ -64,7 +64,7 @@ public final class RequestTraits {
             case STATE, REQUEST_NOT_SET -> KvMethod.EXTENSION_GET;
             case LEASE_TIME_TO_LIVE, LEASE_LEASES, LEASE_PAGE -> KvMethod.EXTENSION_SCAN;
             case COMPACT, LEASE_GRANT, LEASE_REVOKE, DUE_WORK -> KvMethod.EXTENSION_WRITE;
-            case HISTORY, ENTRY_PAGE -> KvMethod.EXTENSION_SCAN;
+            case HISTORY, ENTRY_PAGE, KEY_PAGE -> KvMethod.EXTENSION_SCAN;
             case LEASE_RENEWAL -> KvMethod.EXTENSION_RENEW;
             case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
             case ALARM ->
@@ -77,7 +77,7 @@ public final class RequestTraits {
     /** Returns the name of the etcd method behind a request, for logs. */
     public static String logNameOf(KeySpaceRequest request) {
         return switch (request.getRequestCase()) {
-            case RANGE, ENTRY_PAGE -> "EtcdRange";
+            case RANGE, ENTRY_PAGE, KEY_PAGE -> "EtcdRange";
             case PUT -> "EtcdPut";
             case DELETE_RANGE -> "EtcdDeleteRange";
             case TXN -> "EtcdTxn";
@@ -144,6 +144,12 @@ public final class RequestTraits {
             add(needed, request.getRange());
         } else if (request.hasEntryPage()) {
             add(needed, request.getEntryPage().getEntries().getRange());
+        } else if (request.hasKeyPage()) {
+            add(
+                    needed,
+                    KeyAccess.READ,
+                    request.getKeyPage().getKey(),
+                    request.getKeyPage().getRangeEnd());
         } else if (request.hasPut()) {
             add(needed, request.getPut());
         } else if (request.hasDeleteRange()) {

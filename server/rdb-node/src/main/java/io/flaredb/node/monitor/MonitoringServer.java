@@ -45,8 +45,10 @@ public final class MonitoringServer implements AutoCloseable {
             ServerEnvironment base,
             @Nullable SSLContext tls,
             @Nullable Set<String> consoleHosts) {
-        environment = base.withMeterRegistry(metrics.registry()).withReadiness(readiness);
-        console = consoleHosts == null ? null : new WebConsole(environment, consoleHosts);
+        ServerEnvironment monitored =
+                base.withMeterRegistry(metrics.registry()).withReadiness(readiness);
+        console = consoleHosts == null ? null : new WebConsole(monitored, consoleHosts);
+        environment = console == null ? monitored : monitored.withStatuses(console.statuses());
         try {
             listener = listen(address, attempts, tls);
         } catch (RuntimeException e) {
@@ -117,7 +119,10 @@ public final class MonitoringServer implements AutoCloseable {
         readiness.enter(ProcessReadiness.Phase.RUNNING);
     }
 
-    /** Starts the console, if it is enabled, as a client of these endpoints. */
+    /**
+     * Connects the console, if it is enabled, to the cluster. Until then, it shows only this
+     * process.
+     */
     public void startConsole(List<HostAndPort> endpoints) {
         if (console != null) {
             console.start(endpoints);

@@ -26,6 +26,8 @@ final class TrafficWindow {
     private final Map<Long, Double> readLatencies = new HashMap<>();
     private final Map<Long, Double> writeLatencies = new HashMap<>();
     private Counts total = new Counts(0, 0);
+    private double failed;
+    private double rejected;
     private double seconds;
 
     /** Returns the time after a report at which the store's next one is overdue. */
@@ -37,6 +39,8 @@ final class TrafficWindow {
 
     void add(StoreTraffic report) {
         seconds += report.getDurationMs() / 1e3;
+        failed += (double) report.getFailed();
+        rejected += (double) report.getRejected();
         total = total.plus(new Counts((double) report.getReads(), (double) report.getWrites()));
         for (RegionTraffic region : report.getRegionsList()) {
             regions.merge(
@@ -53,7 +57,10 @@ final class TrafficWindow {
     }
 
     TrafficRates rates() {
-        return perSecond(total);
+        return perSecond(total).toBuilder()
+                .setFailedPerSecond(failed / seconds)
+                .setRejectedPerSecond(rejected / seconds)
+                .build();
     }
 
     Optional<TrafficRates> ratesOf(long regionId) {
@@ -70,6 +77,8 @@ final class TrafficWindow {
         return TrafficRates.newBuilder()
                 .setReadsPerSecond(a.getReadsPerSecond() + b.getReadsPerSecond())
                 .setWritesPerSecond(a.getWritesPerSecond() + b.getWritesPerSecond())
+                .setFailedPerSecond(a.getFailedPerSecond() + b.getFailedPerSecond())
+                .setRejectedPerSecond(a.getRejectedPerSecond() + b.getRejectedPerSecond())
                 .build();
     }
 

@@ -29,7 +29,7 @@ final class RequestLimits {
     /** Fits two keys and the maximum number of peers. The limit also covers unknown fields. */
     private static final int MAX_DESCRIPTOR_BYTES = 16 * 1024;
 
-    private static final int MAX_STATS_BYTES = 256;
+    private static final int MAX_STATS_BYTES = 320;
     private static final int MAX_SERVICES = 64;
     private static final int MAX_SERVICE_BYTES = 512;
     private static final int MAX_VERSION_BYTES = 256;
@@ -113,6 +113,8 @@ final class RequestLimits {
         }
         checkAtMost("reads", traffic.getReads(), MAX_COUNTER);
         checkAtMost("writes", traffic.getWrites(), MAX_COUNTER);
+        checkAtMost("failed", traffic.getFailed(), MAX_COUNTER);
+        checkAtMost("rejected", traffic.getRejected(), MAX_COUNTER);
         checkAtMost("the number of regions", traffic.getRegionsCount(), MAX_TRAFFIC_REGIONS);
         for (RegionTraffic region : traffic.getRegionsList()) {
             checkAtMost("a region's reads", region.getReads(), traffic.getReads());

@@ -16,11 +16,13 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.monitor.ServerStatus;
 import io.flaredb.rpc.peer.PeerMonitor;
 import io.flaredb.rpc.tunnel.TunnelService;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 
 /** Serves one member of the placement driver on its own port. Thread-safe. */
@@ -159,6 +161,13 @@ public final class PlacementDriverServer implements AutoCloseable {
                     new AddressVerifier(options.environment().channelCredentials());
             rpc.add(verifier.service());
             peers.start(rpc, address.advertised());
+            options.environment()
+                    .statuses()
+                    .add(() ->
+                            new ServerStatus(
+                                    address.advertised().toString(),
+                                    peers.contacts(),
+                                    Optional.empty()));
             services.describeClusterTo(TunnelService.serve(rpc, address));
             // The member persists the policy when it applies the Raft log.
             rpc.add(

@@ -45,6 +45,15 @@ class ActivityTrackerTest {
     }
 
     @Test
+    void sumsTheErrorsOfAllStores() {
+        report(1, reads(1, 2).setFailed(2).setRejected(20));
+        report(2, reads(2, 2).setFailed(4).setRejected(40));
+        assertThat(latest().getRates().getFailedPerSecond()).isEqualTo(3);
+        assertThat(latest().getRates().getRejectedPerSecond()).isEqualTo(30);
+        assertThat(tracker.ratesOfStore(1).orElseThrow().getRejectedPerSecond()).isEqualTo(10);
+    }
+
+    @Test
     void ratesOfAStoreThatStopsReportingVanish() {
         report(1, reads(1, 2));
         report(2, reads(2, 20));

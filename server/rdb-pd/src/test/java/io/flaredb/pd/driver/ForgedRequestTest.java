@@ -178,7 +178,7 @@ class ForgedRequestTest {
                                 heartbeat(cluster, 1).toBuilder()
                                         .setStats(StoreStats.newBuilder().setUnknownFields(padding))
                                         .build()),
-                "the maximum is 256");
+                "the maximum is 320");
         var splits = bootstrap(cluster, 1, 1).toBuilder();
         for (int i = 0; i < 300; i++) {
             splits.addSplitKeys(ByteString.copyFromUtf8("%04000d".formatted(i)));

@@ -3,12 +3,15 @@ package io.flaredb.server.admission;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.server.traffic.RequestErrors;
 import io.grpc.BindableService;
 import io.grpc.Context;
 import io.grpc.Contexts;
@@ -33,6 +36,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -63,6 +67,18 @@ public final class AdmissionControl implements AutoCloseable {
             Context.key("admission-ticket");
     private static final Context.Key<Entrance> ENTRANCE = Context.key("admission-entrance");
 
+    /**
+     * A client's timer starts earlier than the server's, so its cancellation precedes the deadline.
+     */
+    private static final long TIMEOUT_MARGIN_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    private static final Map<String, KvMethod<?, ?>> KV_METHODS =
+            KvMethod.values().stream()
+                    .collect(
+                            Collectors.toUnmodifiableMap(
+                                    method -> method.descriptor().getFullMethodName(),
+                                    method -> method));
+
     private record QueueKey(
             MethodDescriptor<?, ?> method, boolean isCoordination, boolean isLarge) {}
 
@@ -73,8 +89,15 @@ public final class AdmissionControl implements AutoCloseable {
     private final MetricGroup metrics;
     private final ServerCondition condition;
     private final Counter rejections;
+    private final RequestErrors errors;
 
-    public AdmissionControl(EventLoops loops, ServerEnvironment environment) {
+    /**
+     * Creates the admission control of a store.
+     *
+     * @param errors receives the outcomes of the requests that pass through it
+     */
+    public AdmissionControl(EventLoops loops, ServerEnvironment environment, RequestErrors errors) {
+        this.errors = errors;
         this.loops = loops;
         this.condition = environment.condition();
         this.nanoClock = environment.clock().monotonicClock();
@@ -228,6 +251,10 @@ public final class AdmissionControl implements AutoCloseable {
             return nanoClock.getAsLong();
         }
 
+        public RequestErrors errors() {
+            return errors;
+        }
+
         public void countRejection() {
             rejections.increment();
         }
@@ -255,6 +282,7 @@ public final class AdmissionControl implements AutoCloseable {
         @Override
         public Status reject() {
             rejections.increment();
+            errors.record(rejection.getCode());
             return rejection;
         }
     }
@@ -286,6 +314,13 @@ public final class AdmissionControl implements AutoCloseable {
 
                 @Override
                 public void onCancel() {
+                    Status sent =
+                            RpcMetrics.actualStatus(); // set if a memory limit has ended the call
+                    if (!hasEnded && sent != null) {
+                        entrance.errors().record(sent.getCode());
+                    } else if (!hasEnded && remainingNanos() < TIMEOUT_MARGIN_NANOS) {
+                        entrance.errors().record(Status.Code.DEADLINE_EXCEEDED);
+                    }
                     end(false);
                     super.onCancel();
                 }
@@ -321,7 +356,9 @@ public final class AdmissionControl implements AutoCloseable {
                 return;
             }
             if (!isAdmitted) {
-                close(methodQueue.reject(), InboundCall.retryPushback());
+                end(false);
+                super.close(
+                        methodQueue.reject(), InboundCall.retryPushback()); // reject() counts it
             } else if (entrance.inbound.tryResume()) {
                 super.request(demand);
             }
@@ -334,7 +371,21 @@ public final class AdmissionControl implements AutoCloseable {
         }
 
         @Override
+        public void sendMessage(R response) {
+            KvMethod<?, ?> method = KV_METHODS.get(getMethodDescriptor().getFullMethodName());
+            if (method != null) {
+                @SuppressWarnings("unchecked") // this call has the method's descriptor
+                var typed = (KvMethod<Q, R>) method;
+                entrance.errors().record(typed.regionError(response));
+            }
+            super.sendMessage(response);
+        }
+
+        @Override
         public void close(Status status, Metadata trailers) {
+            if (!hasEnded) {
+                entrance.errors().record(status.getCode());
+            }
             end(status.isOk());
             super.close(status, trailers);
         }

@@ -6,6 +6,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.ProcessStats;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionSettings;
@@ -18,7 +19,9 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.rpc.monitor.ProcessUsage;
 import io.flaredb.rpc.monitor.ServerCondition;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.change.ConfChangeCoordinator;
@@ -106,6 +109,7 @@ public final class HeartbeatTask implements Runnable {
     private final RegionRecoverer recoverer;
     private final BanDetector banDetector;
     private final TrafficMeter traffic;
+    private final ProcessUsage.@Nullable Sampler process;
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
     private final RegionSizeTracker sizes;
@@ -191,6 +195,11 @@ public final class HeartbeatTask implements Runnable {
         this.recoverer = recoverer;
         this.banDetector = banDetector;
         this.traffic = traffic;
+        // An embedded store does not own its process, and a simulation must be deterministic.
+        this.process =
+                address.isEmpty() || !environment.scheduler().equals(TaskScheduler.SYSTEM)
+                        ? null
+                        : new ProcessUsage.Sampler();
         this.fullDiskHandler =
                 new FullDiskHandler(
                         environment.scheduler(),
@@ -308,6 +317,10 @@ public final class HeartbeatTask implements Runnable {
         List<Region> changed = changedRegions();
         heartbeat.addAllChangedRegions(changed);
         traffic.report(counts).ifPresent(heartbeat::setTraffic);
+        StoreStats.Builder reported = StoreStats.newBuilder();
+        if (process != null) {
+            reported.setProcess(statsOf(process.sample()));
+        }
         sendStoreHeartbeat(
                 heartbeat
                         .setClusterId(self.clusterId())
@@ -320,8 +333,7 @@ public final class HeartbeatTask implements Runnable {
                         .setPolicyRevision(policy.revision())
                         .addAllLeaderlessRegionIds(leaderlessRegionIds())
                         .setStats(
-                                StoreStats.newBuilder()
-                                        .setCapacityBytes(stats.diskBytes())
+                                reported.setCapacityBytes(stats.diskBytes())
                                         .setAvailableBytes(stats.freeDiskBytes())
                                         .setImpairment(condition.diagnosis().impairment())
                                         .setUsedBytes(stats.sstBytes())
@@ -333,6 +345,16 @@ public final class HeartbeatTask implements Runnable {
         changed.forEach(
                 region -> reportedVersions.put(region.getId(), region.getEpoch().getVersion()));
         lastHeartbeatNanos = clock.nanoTime();
+    }
+
+    private static ProcessStats.Builder statsOf(ProcessUsage usage) {
+        return ProcessStats.newBuilder()
+                .setUptimeMs(usage.uptime().toMillis())
+                .setCpuMillicores((int) Math.round(usage.cpuUsedCores() * 1_000))
+                .setCpuCores(usage.cpuCores())
+                .setHeapUsedBytes(usage.heapUsedBytes())
+                .setHeapMaxBytes(usage.heapMaxBytes())
+                .setResidentBytes(usage.residentBytes().orElse(0));
     }
 
     /**

@@ -270,7 +270,14 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private <Q, R> void dispatch(
             KvMethod<Q, R> method, BatchCommand command, @Nullable Ticket ticket, boolean isLate) {
         KvMethod.Batching<Q, R> batching = Objects.requireNonNull(method.batching());
-        var responder = new StreamResponder<>(this, command.getId(), batching, ticket);
+        var responder =
+                new StreamResponder<>(
+                        this,
+                        command.getId(),
+                        method,
+                        batching,
+                        ticket,
+                        entrance == null ? null : entrance.errors());
         RequestFailure denial = handler.findDenial(method, caller);
         if (denial != null) {
             responder.fail(denial);

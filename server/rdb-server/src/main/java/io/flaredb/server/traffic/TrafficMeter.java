@@ -3,7 +3,9 @@ package io.flaredb.server.traffic;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
+import io.flaredb.rpc.monitor.ServerStatus.RequestTotals;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -54,13 +56,31 @@ public final class TrafficMeter {
     private final LongSupplier nanoClock;
     private final LatencySampler readLatency;
     private final LatencySampler writeLatency;
-    private long periodStartNanos; // guarded by this
+    private final RequestErrors errors = new RequestErrors();
+
+    // Guarded by this.
+    private long periodStartNanos;
+    private RequestTotals reported = new RequestTotals(0, 0, 0, 0);
 
     public TrafficMeter(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
         this.readLatency = new LatencySampler(nanoClock);
         this.writeLatency = new LatencySampler(nanoClock);
         this.periodStartNanos = nanoClock.getAsLong();
+    }
+
+    /** Returns the counters to which the store's ports report. */
+    public RequestErrors errors() {
+        return errors;
+    }
+
+    /** Returns the requests since the start of the store, given the counts of its replicas. */
+    public synchronized RequestTotals totals(Collection<RequestCounts> regions) {
+        return new RequestTotals(
+                reported.reads() + regions.stream().mapToLong(region -> region.reads.sum()).sum(),
+                reported.writes() + regions.stream().mapToLong(region -> region.writes.sum()).sum(),
+                errors.failed(),
+                errors.rejected());
     }
 
     /** Starts measuring a request, and returns the action to run if it succeeds. Never blocks. */
@@ -92,11 +112,20 @@ public final class TrafficMeter {
         List<RegionTraffic> active = drain(regions);
         long reads = active.stream().mapToLong(RegionTraffic::getReads).sum();
         long writes = active.stream().mapToLong(RegionTraffic::getWrites).sum();
+        RequestTotals before = reported;
+        reported =
+                new RequestTotals(
+                        before.reads() + reads,
+                        before.writes() + writes,
+                        errors.failed(),
+                        errors.rejected());
         return Optional.of(
                 StoreTraffic.newBuilder()
                         .setDurationMs(millis)
                         .setReads(reads)
                         .setWrites(writes)
+                        .setFailed(reported.failed() - before.failed())
+                        .setRejected(reported.rejected() - before.rejected())
                         .addAllRegions(
                                 active.stream().sorted(BUSIEST_FIRST).limit(MAX_REGIONS).toList())
                         .putAllReadLatencies(readLatency.drain(reads))

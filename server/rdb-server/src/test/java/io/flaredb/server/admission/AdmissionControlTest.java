@@ -17,6 +17,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.rpc.KvService;
+import io.flaredb.server.traffic.RequestErrors;
 import io.grpc.Context;
 import io.grpc.Deadline;
 import io.grpc.Grpc;
@@ -54,7 +55,8 @@ class AdmissionControlTest {
     private final EventLoops loops = new EventLoops();
     private final ServerEnvironment environment =
             ServerEnvironment.DEFAULT.withClock(new TimeSource(() -> 0, nanos::get));
-    private final AdmissionControl admission = new AdmissionControl(loops, environment);
+    private final RequestErrors errors = new RequestErrors();
+    private final AdmissionControl admission = new AdmissionControl(loops, environment, errors);
     private final RpcServer server =
             RpcServer.start(
                     HostAndPort.parse("127.0.0.1:0"),
@@ -126,6 +128,14 @@ class AdmissionControlTest {
                                 .hasMessageContaining(
                                         "RESOURCE_EXHAUSTED: the request had no effect"));
         assertThat(decodedPuts).hasValue(LIMIT);
+        assertThat(errors.rejected()).isEqualTo(flood.size() - LIMIT);
+        assertThat(errors.failed()).isZero();
+    }
+
+    @Test
+    void aCallThatTimesOutCountsAsFailed() {
+        put(connect(UserAgents.COORDINATION).withDeadlineAfter(Duration.ofSeconds(3)), 1);
+        await().atMost(TIMEOUT).until(() -> errors.failed() == 1);
     }
 
     @Test
@@ -143,6 +153,7 @@ class AdmissionControlTest {
     void cancelledCallsLeaveTheQueue() {
         flood.reversed().forEach(call -> call.cancel(true));
         await().until(() -> admission.waitingCount() == 0);
+        assertThat(errors.failed()).isZero();
     }
 
     private FlareKvGrpc.FlareKvFutureStub connect(String userAgent) {

@@ -14,6 +14,7 @@ import io.flaredb.server.StoreOptions;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.traffic.RequestErrors;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
@@ -54,7 +55,8 @@ final class GrpcStoreFixture implements AutoCloseable {
                         HostAndPort.parse("127.0.0.1:0"),
                         options.environment(),
                         List.of(
-                                new AdmissionControl(loops, options.environment())
+                                new AdmissionControl(
+                                                loops, options.environment(), new RequestErrors())
                                         .guard(service, KvService.OVERLOADED),
                                 new WatchService(node.watches())),
                         Duration.ofSeconds(5),

@@ -3,8 +3,14 @@ package io.flaredb.server.traffic;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.NotLeader;
+import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.RegionTraffic;
 import io.flaredb.proto.pd.StoreTraffic;
+import io.flaredb.rpc.monitor.ServerStatus.RequestTotals;
+import io.flaredb.server.region.RegionErrors;
+import io.grpc.Status;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -36,6 +42,34 @@ class TrafficMeterTest {
                         RegionTraffic.newBuilder().setRegionId(7).setReads(1).setWrites(1).build());
         assertThat(report.getReadLatenciesMap()).isEqualTo(Map.of(1_023L, 1L));
         assertThat(nextReport()).isEqualTo(StoreTraffic.newBuilder().setDurationMs(2_000).build());
+    }
+
+    @Test
+    void reportsErrorsOnceButNotRedirectsOrTheMistakesOfClients() {
+        RequestErrors errors = meter.errors();
+        List.of(
+                        Status.Code.OK,
+                        Status.Code.INVALID_ARGUMENT,
+                        Status.Code.PERMISSION_DENIED,
+                        Status.Code.UNAVAILABLE,
+                        Status.Code.RESOURCE_EXHAUSTED)
+                .forEach(errors::record);
+        errors.record(RegionErrors.serverIsBusy().error());
+        errors.record(RegionErrors.storeNotWritable("full").error());
+        errors.record(
+                RegionError.newBuilder().setNotLeader(NotLeader.getDefaultInstance()).build());
+        errors.record(
+                RegionError.newBuilder()
+                        .setNotLeader(NotLeader.newBuilder().setLeader(Peer.newBuilder().setId(1)))
+                        .build());
+        meter.start(KvMethod.RAW_GET, region).run();
+
+        StoreTraffic report = nextReport();
+        assertThat(report.getFailed()).isEqualTo(2);
+        assertThat(report.getRejected()).isEqualTo(3);
+        assertThat(nextReport().getRejected()).isZero();
+        meter.start(KvMethod.RAW_GET, region).run();
+        assertThat(meter.totals(regions.values())).isEqualTo(new RequestTotals(2, 0, 2, 3));
     }
 
     @Test

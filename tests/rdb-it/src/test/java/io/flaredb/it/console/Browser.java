@@ -47,6 +47,7 @@ final class Browser implements AutoCloseable {
                                 "--no-sandbox",
                                 "--disable-dev-shm-usage",
                                 "--disable-gpu",
+                                "--hide-scrollbars",
                                 "--no-proxy-server",
                                 "--window-size=1280,1000");
         options.setAcceptInsecureCerts(true);
@@ -68,8 +69,10 @@ final class Browser implements AutoCloseable {
 
     /** Loads the page again, also if only the fragment differs. */
     void open(String url) {
-        driver.get("about:blank");
-        driver.get(url);
+        retry(() -> { // a server may still be starting
+            driver.get("about:blank");
+            driver.get(url);
+        });
     }
 
     /** Waits until the page shows all the texts, and returns the complete page as HTML. */
@@ -90,11 +93,50 @@ final class Browser implements AutoCloseable {
                         .sendKeys(Keys.ENTER));
     }
 
+    /** Changes the check box with this label. */
+    void toggle(String label) {
+        retry(() ->
+                driver.findElement(
+                                By.xpath("//label[normalize-space()='%s']/input".formatted(label)))
+                        .sendKeys(Keys.SPACE));
+    }
+
+    /** Waits until the elements that a selector matches have exactly these texts. */
+    void awaitTexts(String selector, String... texts) {
+        retry(() ->
+                assertThat(
+                                script(
+                                        "return [...document.querySelectorAll(arguments[0])].map(each => each.textContent)",
+                                        selector))
+                        .as(selector)
+                        .isEqualTo(List.of(texts)));
+    }
+
+    /** Waits until the text of the first element that a selector matches contains a pattern. */
+    void awaitPattern(String selector, String pattern) {
+        retry(() ->
+                assertThat(driver.findElement(By.cssSelector(selector)).getText())
+                        .containsPattern(pattern));
+    }
+
     /** Replaces the content of a field. */
     void type(String selector, String text) {
         retry(() ->
                 driver.findElement(By.cssSelector(selector))
                         .sendKeys(Keys.chord(Keys.CONTROL, "a"), text));
+    }
+
+    /**
+     * Waits until the page has sent this many further requests, so that its charts have samples.
+     */
+    void awaitPolls(long count) {
+        script("performance.clearResourceTimings()");
+        retry(() ->
+                assertThat(
+                                script(
+                                        "return performance.getEntriesByType('resource').length >= arguments[0]",
+                                        count))
+                        .isEqualTo(true));
     }
 
     void awaitCount(String selector, int count) {
@@ -110,9 +152,13 @@ final class Browser implements AutoCloseable {
     }
 
     void setWidth(int pixels) {
+        setSize(pixels, 900);
+    }
+
+    void setSize(int width, int height) {
         driver.executeCdpCommand(
                 "Emulation.setDeviceMetricsOverride",
-                Map.of("width", pixels, "height", 900, "deviceScaleFactor", 1, "mobile", false));
+                Map.of("width", width, "height", height, "deviceScaleFactor", 1, "mobile", false));
     }
 
     /**

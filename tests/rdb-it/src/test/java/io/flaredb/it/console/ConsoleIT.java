@@ -171,6 +171,91 @@ class ConsoleIT {
     }
 
     @Test
+    void formatsJsonWithoutChangingItOrTheStoredBytes() throws IOException {
+        Bytes key = utf8("json");
+        String stored =
+                "{\"b\":12345678901234567890, \"2\":1.10,\"b\":[1E400,{ }],\"s\":\"\\u0041,\\\" {\"}";
+        long version = db.cas().put(key, utf8(stored));
+        browser.open(url + "#keys?key=json");
+        browser.awaitTexts(
+                "pre.json",
+                """
+                {
+                  "b": 12345678901234567890,
+                  "2": 1.10,
+                  "b": [
+                    1E400,
+                    {}
+                  ],
+                  "s": "\\u0041,\\" {"
+                }\
+                """);
+        browser.screenshot("json");
+        browser.press("Save");
+        browser.awaitCount("dialog", 0);
+        assertThat(db.cas().get(key)).contains(new VersionedValue(version + 1, utf8(stored)));
+
+        browser.open(url + "#keys?key=json");
+        browser.toggle("Format JSON");
+        browser.awaitCount("textarea", 1);
+        assertThat(browser.script("return document.querySelector('textarea').value"))
+                .isEqualTo(stored);
+        browser.type("textarea", "[1,  2]");
+        browser.toggle("Format JSON");
+        browser.awaitTexts("pre.json", "[\n  1,\n  2\n]");
+        browser.press("Save");
+        browser.awaitCount("dialog", 0);
+        assertThat(db.cas().get(key)).contains(new VersionedValue(version + 2, utf8("[1,  2]")));
+
+        for (String unformatted : List.of("{\"a\":1,}", "[".repeat(5_000) + "]".repeat(5_000))) {
+            db.cas().put(key, utf8(unformatted));
+            browser.open(url + "#keys?key=json");
+            browser.awaitCount("textarea", 1);
+        }
+    }
+
+    @Test
+    void browsesKeysAsATreeWithoutTheFoldersThatAUserMayNotRead() throws IOException {
+        Bytes binary = utf8("config/").concat(Bytes.of(new byte[] {-1, 0, '/', -2}));
+        List.of(
+                        utf8("config/database/url"),
+                        utf8("config/database/pool"),
+                        utf8("config/limits"),
+                        binary)
+                .forEach(key -> db.cas().put(key, utf8("{\"max\": 20}")));
+        browser.open(url + "#keys");
+        browser.toggle("Tree");
+        browser.press("config/");
+        browser.awaitTexts("td a.key", "database/", "limits", "\\xff\\x00/");
+        browser.toggle("Follow live");
+        browser.awaitText("Waiting for a change");
+        db.cas().put(utf8("config/database/pool"), utf8("{\"max\": 50}"));
+        db.cas().put(utf8("config/maintenance"), utf8("off"));
+        browser.awaitCount("[title='config/maintenance']", 2); // the change and the listing
+        browser.screenshot("tree");
+        browser.toggle("Follow live");
+        browser.press("\\xff\\x00/");
+        browser.press("\\xfe");
+        browser.awaitText("Key details", "Version");
+        browser.press("Close");
+        browser.press("CAS keys");
+        browser.awaitText("app/", "secret/", "config/");
+
+        signIn(db.auth().createToken("alice").token(), "alice");
+        browser.open(url + "#keys?tree=true");
+        browser.awaitTexts("td a.key", "app/");
+    }
+
+    @Test
+    void showsTheCpuMemoryAndUptimeOfEachNode() {
+        for (int row = 1; row <= 3; row++) {
+            browser.awaitPattern(
+                    "[aria-label=Nodes] tbody tr:nth-child(%d)".formatted(row),
+                    "\\d (s|min) \\d+% [\\d.]+ MiB / [\\d.,]+ [MG]iB");
+        }
+    }
+
+    @Test
     void showsTheHolderOfALockItsWaiterAndItsLease() throws Exception {
         DistributedLock lock = db.recipes().lock("locks/job", Duration.ofMinutes(5));
         try (var ignored = lock.acquire()) {
@@ -223,6 +308,13 @@ class ConsoleIT {
         browser.awaitText("Only the first 50 keys");
         browser.press("/registry/11");
         browser.awaitText("Mod revision", "read-only");
+        browser.open(url + "#keys?space=etcd:default&tree=true");
+        browser.awaitTexts("td a.key", "/", "app/");
+        browser.press("/");
+        browser.press("registry/");
+        browser.awaitText("pod 10");
+        browser.press("Next page");
+        browser.awaitTexts("td a.key", "60");
         browser.open(url + "#leases?space=etcd:default");
         browser.press("Next page");
         browser.awaitText("a3c", "a3d");
@@ -230,6 +322,8 @@ class ConsoleIT {
         signIn(db.auth().createToken("alice").token(), "alice");
         browser.open(url + "#keys?space=etcd:default");
         assertThat(browser.awaitText("app/61")).doesNotContain("/registry/");
+        browser.toggle("Tree");
+        browser.awaitTexts("td a.key", "app/");
         browser.press("Leases");
         browser.awaitText("There are no leases");
         browser.open(url + "#keys?space=etcd:default&key=/registry/10");
@@ -320,7 +414,7 @@ class ConsoleIT {
     @Tag("full")
     void anOpenPageReportsEachKilledNode() throws IOException {
         browser.awaitText("The cluster is healthy", "3 of 3 nodes up");
-        browser.awaitCount(".chart canvas", 2);
+        browser.awaitCount(".chart canvas", 3);
         kill("node-3");
         browser.awaitText("needs attention", "2 of 3 nodes up", "Disconnected", "Warning");
         browser.screenshot("degraded");

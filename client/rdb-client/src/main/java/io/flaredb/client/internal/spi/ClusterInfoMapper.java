@@ -17,6 +17,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.LatencyPercentiles;
 import io.flaredb.proto.pd.PdMemberStatus;
+import io.flaredb.proto.pd.ProcessStats;
 import io.flaredb.proto.pd.RangeTraffic;
 import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionRoute;
@@ -88,7 +89,20 @@ public final class ClusterInfoMapper {
                 stats.getRegionCount(),
                 stats.getWritable(),
                 stats.getImpairment(),
-                rates(rates));
+                rates(rates),
+                stats.hasProcess() ? Optional.of(process(stats.getProcess())) : Optional.empty());
+    }
+
+    private static StoreInfo.ProcessStats process(ProcessStats process) {
+        return new StoreInfo.ProcessStats(
+                Duration.ofMillis(process.getUptimeMs()),
+                process.getCpuMillicores() / 1e3,
+                process.getCpuCores(),
+                process.getHeapUsedBytes(),
+                process.getHeapMaxBytes(),
+                process.getResidentBytes() == 0
+                        ? OptionalLong.empty()
+                        : OptionalLong.of(process.getResidentBytes()));
     }
 
     public static RegionInfo region(RegionRoute route) {
@@ -185,7 +199,11 @@ public final class ClusterInfoMapper {
     }
 
     private static RequestRates rates(TrafficRates rates) {
-        return new RequestRates(rates.getReadsPerSecond(), rates.getWritesPerSecond());
+        return new RequestRates(
+                rates.getReadsPerSecond(),
+                rates.getWritesPerSecond(),
+                rates.getFailedPerSecond(),
+                rates.getRejectedPerSecond());
     }
 
     public static List<ClusterEvent> events(List<EventRecord> events) {
