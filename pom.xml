@@ -21,6 +21,7 @@
     <module>protocol/rdb-net</module>
     <module>client/rdb-client</module>
     <module>client/rdb-client-shaded</module>
+    <module>client/rdb-backup-s3</module>
     <module>engine/rdb-storage</module>
     <module>engine/rdb-kv</module>
     <module>engine/rdb-jraft</module>
@@ -181,6 +182,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-client</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-backup-s3</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

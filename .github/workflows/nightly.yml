@@ -35,6 +35,14 @@ jobs:
       - name: Put Kubernetes and Helm on the path
         shell: bash
         run: ln -s "${{ steps.kubernetes.outputs.environment-path }}"/bin/{kube*,helm} /usr/local/bin/
+      - id: seaweedfs
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: seaweedfs
+          create-args: seaweedfs=4.18
+          init-shell: none
+      - name: Put SeaweedFS on the path
+        run: ln -s "${{ steps.seaweedfs.outputs.environment-path }}"/bin/weed /usr/local/bin/
       - run: .ci/run -Pfull
       - name: Run the torture test with a new seed
         if: ${{ !cancelled() }}

@@ -92,6 +92,11 @@
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-cert</artifactId>
     </dependency>
+    <!-- Last, so that the class path reaches the AWS SDK's jars only after all others. -->
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-backup-s3</artifactId>
+    </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-testcerts</artifactId>

@@ -83,7 +83,7 @@ tests:
         eval_time: 30m
         exp_samples: []
 
-  - name: every alert fires for its problem
+  - name: every alert except those for backups fires for its problem
     interval: 1m
     input_series:
       - series: 'up{job="flaredb",instance="db1"}'
@@ -215,3 +215,39 @@ tests:
         eval_time: 11m
         exp_samples:
           - {labels: '{alertname="FlareDbRegionsUnderReplicated"}', value: 1}
+
+  - name: a backup becomes too old after 26 hours, and the next one clears the alert
+    interval: 1m
+    input_series:
+      - series: 'flaredb_backup_last_success_timestamp_seconds{job="flaredb",instance="db1"}'
+        values: 3600+0x1800 108000+0x60
+    alert_rule_test:
+      - alertname: FlareDbBackupTooOld
+        eval_time: 26h59m
+      - alertname: FlareDbBackupTooOld
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: {job: flaredb, severity: warning}
+            exp_annotations:
+              summary: The last backup of flaredb is 1d 3h 0m 0s old
+              description: Check the job that runs "flaredb backup create".
+      - alertname: FlareDbBackupTooOld
+        eval_time: 30h2m
+      - alertname: FlareDbNeverBackedUp
+        eval_time: 28h
+
+  - name: a cluster without a backup raises its own alert, although the PD had no leader for a while
+    interval: 1m
+    input_series:
+      - series: 'flaredb_backup_last_success_timestamp_seconds{job="flaredb",instance="db1"}'
+        values: 0+0x600 stale
+      - series: 'flaredb_backup_last_success_timestamp_seconds{job="flaredb",instance="db2"}'
+        values: _x605 0+0x1100
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 27h
+        exp_samples:
+          - {labels: '{alertname="FlareDbNeverBackedUp"}', value: 1}

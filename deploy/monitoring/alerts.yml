@@ -149,6 +149,28 @@ groups:
           summary: The timestamps of {{ $labels.job }} are {{ $value | humanizeDuration }} ahead of the clock
           description: Check the clocks of the PD members. This is expected for an hour after "flaredb recover pd" or a restore.
 
+  # The limits fit daily backups. max_over_time bridges the scrapes in which the PD has no leader.
+  - name: flaredb-backups
+    rules:
+      - alert: FlareDbBackupTooOld
+        expr: >-
+          time() - (max without (instance) (max_over_time(flaredb_backup_last_success_timestamp_seconds[10m])) > 0)
+          > 26 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
+          description: Check the job that runs "flaredb backup create".
+
+      - alert: FlareDbNeverBackedUp
+        expr: max without (instance) (max_over_time(flaredb_backup_last_success_timestamp_seconds[10m])) == 0
+        for: 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} has no recorded backup'
+          description: Schedule "flaredb backup create", or remove this rule if the data needs no backup.
+
   - name: flaredb-storage
     rules:
       - alert: FlareDbDiskNotWritable

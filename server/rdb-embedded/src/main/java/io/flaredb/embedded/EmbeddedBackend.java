@@ -33,6 +33,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
+import io.flaredb.proto.pd.RecordBackupResponse;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
@@ -121,6 +122,14 @@ final class EmbeddedBackend implements Backend {
                         driver.advanceTso(
                                 request.toBuilder().setClusterId(driver.clusterId()).build()),
                 "the timestamps may have been advanced",
+                deadline);
+    }
+
+    @Override
+    public CompletableFuture<RecordBackupResponse> recordBackup(Deadline deadline) {
+        return EmbeddedPdChange.run(
+                () -> driver.recordBackup(driver.clusterId()),
+                "the backup may have been recorded",
                 deadline);
     }
 

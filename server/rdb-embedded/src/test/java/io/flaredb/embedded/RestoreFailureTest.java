@@ -13,6 +13,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.backup.BackupOptions;
 import io.flaredb.client.internal.backups.BackupClient;
 import io.flaredb.client.internal.operation.OperationRunner;
@@ -235,14 +236,14 @@ class RestoreFailureTest {
 
     @Test
     void corruptBackupIsRejectedBeforeAnythingIsWritten() throws IOException {
-        Path file = backup.resolve("000001.data");
+        Path file = backup.resolve(BackupFiles.describe(backup).id() + "-000001.gz");
         byte[] content = Files.readAllBytes(file);
         content[content.length - 1] ^= 2;
         Files.write(file, content);
 
         assertThatThrownBy(() -> db.backups().restore(backup))
                 .isInstanceOf(CorruptionException.class)
-                .hasMessageContaining("000001.data");
+                .hasMessageContaining("000001.gz");
         assertUntouched();
     }
 

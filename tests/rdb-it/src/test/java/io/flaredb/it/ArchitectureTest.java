@@ -87,6 +87,7 @@ class ArchitectureTest {
                         "pd",
                         "server",
                         "client",
+                        "s3",
                         "embedded",
                         "console",
                         "etcd",
@@ -107,12 +108,13 @@ class ArchitectureTest {
         "pd,       'bytes proto net rpc storage raft'",
         "server,   'bytes proto net rpc storage kv raft client'",
         "client,   'bytes proto net'",
+        "s3,       'client'",
         "embedded, 'bytes proto net rpc storage pd server client'",
         "console, 'bytes net rpc client'",
         "node,     'bytes proto net rpc storage pd server console'",
         "etcd,     'bytes proto net rpc storage raft kv server client console'",
         "bench,    'bytes client'",
-        "cli,      'bytes proto net cert rpc storage pd server client embedded node etcd bench'"
+        "cli,      'bytes proto net cert rpc storage pd server client s3 embedded node etcd bench'"
     })
     void moduleDependsOnlyOnLowerModules(String module, String lowerModules) {
         Set<String> allowed =
@@ -134,6 +136,7 @@ class ArchitectureTest {
         "org.rocksdb..,       'io.flaredb.storage..'",
         "io.flaredb.shaded.., 'io.flaredb.raft..'",
         "org.bouncycastle..,  'io.flaredb.cert..'",
+        "software.amazon..,   'io.flaredb.s3..'",
         "picocli..,           'io.flaredb.cli..'",
         "ch.qos.logback..,    'io.flaredb.cli..'",
         "com.google.gson..,   'io.flaredb.cli.. io.flaredb.bench.report.. io.flaredb.console.. io.flaredb.etcd.gateway..'"

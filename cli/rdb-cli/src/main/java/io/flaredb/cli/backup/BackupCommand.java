@@ -14,9 +14,9 @@ import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.backup.BackupOptions;
 import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -29,6 +29,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "backup",
         description = "Create, verify and restore backups.",
+        footer = "%nFor s3:// URLs, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, or AWS_PROFILE. AWS_ENDPOINT_URL selects a server other than Amazon S3.",
         synopsisSubcommandLabel = "COMMAND",
         subcommands = {
             BackupCommand.Create.class,
@@ -60,7 +61,7 @@ public final class BackupCommand extends CommandGroup {
                     new Uint64(info.clusterId()),
                     new Uint64(info.timestamp()),
                     info.created().toString(),
-                    info.base().map(Path::toString).orElse(null),
+                    info.base().orElse(null),
                     info.rawKeys(),
                     info.casKeys(),
                     info.omittedLeasedKeys(),
@@ -89,17 +90,17 @@ public final class BackupCommand extends CommandGroup {
                     "%nThe backup has the raw and CAS keys with versions and TTLs, all etcd key spaces, and the users, roles and token hashes. It omits the leases of CAS keys, and the keys that are attached to them. The timeout applies to each request; its default is 30s.")
     static final class Create extends BulkCommand {
         @Parameters(
-                paramLabel = "DIR",
-                converter = Converters.FilePath.class,
-                description = "A new or empty directory.")
-        private Path directory;
+                paramLabel = "LOCATION",
+                converter = BackupLocation.Converter.class,
+                description = "A new or empty directory, or s3://BUCKET/PREFIX.")
+        private BackupLocation location;
 
         @Option(
                 names = "--base",
                 paramLabel = "OLDER",
-                converter = Converters.FilePath.class,
-                description = "Store only the changes since this backup. A restore needs both.")
-        private @Nullable Path base;
+                converter = BackupLocation.Converter.class,
+                description = "Store only the changes since this backup. Both must be directories, or be in the same bucket. A restore needs both.")
+        private @Nullable BackupLocation base;
 
         @Option(
                 names = "--rate-limit",
@@ -111,13 +112,8 @@ public final class BackupCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
-            BackupOptions settings = base == null ? full : full.withBase(base);
             BackupInfo info =
-                    StageProgressBar.run(
-                            options.environment(),
-                            progress ->
-                                    db.backups()
-                                            .create(directory, settings.withProgress(progress)));
+                    base == null ? create(db, full) : base.use(older -> create(db, full.withBase(older)));
             if (output.isJson()) {
                 output.json(new BackupJson(info));
             } else {
@@ -128,6 +124,12 @@ public final class BackupCommand extends CommandGroup {
             }
             return ExitCode.OK;
         }
+
+        private BackupInfo create(FlareDb db, BackupOptions settings) {
+            return StageProgressBar.run(
+                    options.environment(),
+                    progress -> location.use(storage -> db.backups().create(storage, settings.withProgress(progress))));
+        }
     }
 
     @Command(
@@ -137,10 +139,10 @@ public final class BackupCommand extends CommandGroup {
                     "%nThe cluster serves no keys until all are loaded. The timeout applies to each request; its default is 30s.%n%nExit code 1: the backup is corrupt, or the cluster holds data.%nExit code 6: the restore was interrupted; repeat it.")
     static final class Restore extends BulkCommand {
         @Parameters(
-                paramLabel = "DIR",
-                converter = Converters.FilePath.class,
-                description = "The backup's directory.")
-        private Path directory;
+                paramLabel = "LOCATION",
+                converter = BackupLocation.Converter.class,
+                description = "The backup's directory, or s3://BUCKET/PREFIX.")
+        private BackupLocation location;
 
         @Option(
                 names = "--above",
@@ -157,8 +159,7 @@ public final class BackupCommand extends CommandGroup {
                     StageProgressBar.run(
                             options.environment(),
                             progress ->
-                                    db.backups()
-                                            .restore(directory, settings.withProgress(progress)));
+                                    location.use(storage -> db.backups().restore(storage, settings.withProgress(progress))));
             if (result.replicas() < result.backup().replicas()) {
                 output.diagnostic(
                         "the original cluster had %1$d replicas per region, but this one has %2$d; add stores and run 'flaredb config set replicas %1$d'"
@@ -186,12 +187,12 @@ public final class BackupCommand extends CommandGroup {
         @Mixin private ClientOptions options;
 
         @Parameters(
-                paramLabel = "DIR",
-                converter = Converters.FilePath.class,
-                description = "The backup's directory.")
-        private Path directory;
+                paramLabel = "LOCATION",
+                converter = BackupLocation.Converter.class,
+                description = "The backup's directory, or s3://BUCKET/PREFIX.")
+        private BackupLocation location;
 
-        abstract BackupInfo read(Path directory, BackupProgress progress);
+        abstract BackupInfo read(BackupStorage storage, BackupProgress progress);
 
         abstract void print(BackupInfo info, Output output);
 
@@ -200,7 +201,7 @@ public final class BackupCommand extends CommandGroup {
             Output output = options.output();
             BackupInfo info =
                     StageProgressBar.run(
-                            options.environment(), progress -> read(directory, progress));
+                            options.environment(), progress -> location.use(storage -> read(storage, progress)));
             if (output.isJson()) {
                 output.json(new BackupJson(info));
             } else {
@@ -216,8 +217,8 @@ public final class BackupCommand extends CommandGroup {
             footer = "%nExit code 1: a file is missing, truncated or corrupt.")
     static final class Verify extends OfflineCommand {
         @Override
-        BackupInfo read(Path directory, BackupProgress progress) {
-            return BackupFiles.verify(directory, progress);
+        BackupInfo read(BackupStorage storage, BackupProgress progress) {
+            return BackupFiles.verify(storage, progress);
         }
 
         @Override
@@ -231,8 +232,8 @@ public final class BackupCommand extends CommandGroup {
             description = "Describe a backup without reading its data. Needs no cluster.")
     static final class Show extends OfflineCommand {
         @Override
-        BackupInfo read(Path directory, BackupProgress progress) {
-            return BackupFiles.describe(directory);
+        BackupInfo read(BackupStorage storage, BackupProgress progress) {
+            return BackupFiles.describe(storage);
         }
 
         @Override
@@ -241,7 +242,7 @@ public final class BackupCommand extends CommandGroup {
             output.line("cluster    " + Long.toUnsignedString(info.clusterId()));
             output.line("created    " + info.created());
             output.line("timestamp  " + Long.toUnsignedString(info.timestamp()));
-            output.line("base       " + info.base().map(Path::toString).orElse("none"));
+            output.line("base       " + info.base().orElse("none"));
             output.line(
                     "keys       %d raw, %d CAS, %d omitted with their leases"
                             .formatted(info.rawKeys(), info.casKeys(), info.omittedLeasedKeys()));

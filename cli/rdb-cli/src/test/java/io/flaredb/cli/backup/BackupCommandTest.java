@@ -16,6 +16,15 @@ class BackupCommandTest {
     @TempDir Path directory;
 
     @Test
+    void rejectsAMalformedOrUnsupportedUrl() {
+        for (String url : List.of("gs://bucket/a", "s3:/bucket/a", "s3://bucket//a")) {
+            CliRun run = CliRun.words("backup show", url);
+            assertThat(run.exitCode()).isEqualTo(2);
+            assertThat(run.err()).contains(url, "s3://BUCKET/PREFIX");
+        }
+    }
+
+    @Test
     void verifiesAndShowsWithoutACluster() throws IOException {
         Path backup = directory.resolve("backup");
         try (FlareDb db = FlareDb.openEmbedded(directory.resolve("data"))) {

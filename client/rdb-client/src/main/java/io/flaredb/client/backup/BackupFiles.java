@@ -11,6 +11,11 @@ import java.nio.file.Path;
 public final class BackupFiles {
     private BackupFiles() {}
 
+    /** Describes the backup in a directory. */
+    public static BackupInfo describe(Path directory) {
+        return describe(BackupStorage.directory(directory));
+    }
+
     /**
      * Reads a backup's manifest and checks the sizes of its files. It reads neither the data nor
      * the base.
@@ -18,22 +23,22 @@ public final class BackupFiles {
      * @throws io.flaredb.client.CorruptionException if a file is missing or truncated, or the
      *     manifest is corrupt. The message names the file.
      */
-    public static BackupInfo describe(Path directory) {
-        return StoredBackup.open(directory).describe();
+    public static BackupInfo describe(BackupStorage storage) {
+        return StoredBackup.open(storage).describe();
     }
 
-    /** Verifies a backup without reporting progress. */
+    /** Verifies the backup in a directory without reporting progress. */
     public static BackupInfo verify(Path directory) {
-        return verify(directory, BackupProgress.NONE);
+        return verify(BackupStorage.directory(directory), BackupProgress.NONE);
     }
 
     /**
      * Verifies the checksums of all files of a backup and of its bases.
      *
      * @throws io.flaredb.client.CorruptionException if a file is missing, truncated or corrupt, or
-     *     a base is missing or has been replaced. The message names the file or directory.
+     *     a base is missing or has been replaced. The message names the file or location.
      */
-    public static BackupInfo verify(Path directory, BackupProgress progress) {
-        return BackupChain.verify(directory, progress).newest().describe();
+    public static BackupInfo verify(BackupStorage storage, BackupProgress progress) {
+        return BackupChain.verify(storage, progress).newest().describe();
     }
 }

@@ -1,7 +1,6 @@
 package io.flaredb.client.backup;
 
 import io.flaredb.bytes.Bytes;
-import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
@@ -14,12 +13,12 @@ import java.util.Optional;
  * @param clusterId the original cluster, unsigned
  * @param timestamp the timestamp of the snapshot, unsigned
  * @param created the start of the backup, by the cluster's clock
- * @param base the directory in which an incremental backup expects its base
+ * @param base the directory or URL at which an incremental backup expects its base
  * @param omittedLeasedKeys the number of keys that were omitted because they were attached to
  *     leases
  * @param extensions the key spaces of extensions, such as etcd key spaces
  * @param dataBytes the size of all keys and values, including those of extensions
- * @param storedBytes the size of the data files, excluding those of the base
+ * @param storedBytes the compressed size of the data files, excluding those of the base
  * @param users the number of users, excluding root
  * @param replicas the number of replicas per region in the original cluster
  * @param protectedPrefixes the prefixes whose keys stay in one region
@@ -29,7 +28,7 @@ public record BackupInfo(
         long clusterId,
         long timestamp,
         Instant created,
-        Optional<Path> base,
+        Optional<String> base,
         long rawKeys,
         long casKeys,
         long omittedLeasedKeys,

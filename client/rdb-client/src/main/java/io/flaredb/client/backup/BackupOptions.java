@@ -12,11 +12,11 @@ public final class BackupOptions {
     public static final BackupOptions DEFAULT =
             new BackupOptions(null, 128L << 20, BackupProgress.NONE);
 
-    private final @Nullable Path base;
+    private final @Nullable BackupStorage base;
     private final long rateLimit;
     private final BackupProgress progress;
 
-    private BackupOptions(@Nullable Path base, long rateLimit, BackupProgress progress) {
+    private BackupOptions(@Nullable BackupStorage base, long rateLimit, BackupProgress progress) {
         this.base = base;
         this.rateLimit = rateLimit;
         this.progress = progress;
@@ -24,10 +24,16 @@ public final class BackupOptions {
 
     /**
      * Stores only the differences from an older backup of the same cluster, which may be
-     * incremental too. A restore needs both, in the same relative positions.
+     * incremental too. A restore needs both, in the same relative positions, so both must be
+     * directories, or be in the same bucket.
      */
-    public BackupOptions withBase(Path base) {
+    public BackupOptions withBase(BackupStorage base) {
         return new BackupOptions(Objects.requireNonNull(base, "base"), rateLimit, progress);
+    }
+
+    /** Like {@link #withBase(BackupStorage)}, for a directory. */
+    public BackupOptions withBase(Path base) {
+        return withBase(BackupStorage.directory(Objects.requireNonNull(base, "base")));
     }
 
     /**
@@ -49,7 +55,7 @@ public final class BackupOptions {
     }
 
     /** Returns the setting of {@link #withBase}. */
-    public Optional<Path> base() {
+    public Optional<BackupStorage> base() {
         return Optional.ofNullable(base);
     }
 

@@ -3,7 +3,7 @@ package io.flaredb.client.backup;
 import java.nio.file.Path;
 
 /**
- * Creates and restores backups. A backup is a directory on the caller's machine with both key
+ * Creates and restores backups. A backup is a set of files in a {@link BackupStorage} with both key
  * spaces at one timestamp, and the users, roles and token hashes. CAS keys keep their versions and
  * remaining TTLs. Leases and the keys that are attached to them are omitted. {@link BackupFiles}
  * reads a backup without a cluster.
@@ -18,22 +18,35 @@ public interface Backups {
         return create(directory, BackupOptions.DEFAULT);
     }
 
+    /** Like {@link #create(BackupStorage, BackupOptions)}, for a directory. */
+    default BackupInfo create(Path directory, BackupOptions options) {
+        return create(BackupStorage.directory(directory), options);
+    }
+
     /**
      * Creates a backup while the cluster serves. It is durable on return. After an exception, its
-     * files have been deleted.
+     * files have been deleted if the storage allows it. It writes to the storage before it reads any key.
      *
-     * @param directory must be absent or empty
-     * @throws io.flaredb.client.RequestRejectedException if the directory is not empty, or the base
-     *     is from another cluster or ends a chain of 100 backups
+     * <p>The cluster then records the time for its metrics. A failure of that step is only logged.
+     *
+     * @param storage must be absent or empty
+     * @throws io.flaredb.client.RequestRejectedException if the storage is not empty, or the base
+     *     is in another kind of storage, is from another cluster or ends a chain of 100 backups
      * @throws io.flaredb.client.CorruptionException if the base fails {@link BackupFiles#verify}
      * @throws io.flaredb.client.UnavailableException if a region is unavailable, or the snapshot is
      *     lost. A snapshot lasts at most 24 hours.
+     * @throws io.flaredb.client.OutcomeUnknownException if the storage did not confirm the last write; verify the backup
      */
-    BackupInfo create(Path directory, BackupOptions options);
+    BackupInfo create(BackupStorage storage, BackupOptions options);
 
     /** Restores a backup with the default options. */
     default RestoreResult restore(Path directory) {
         return restore(directory, RestoreOptions.DEFAULT);
+    }
+
+    /** Like {@link #restore(BackupStorage, RestoreOptions)}, for a directory. */
+    default RestoreResult restore(Path directory, RestoreOptions options) {
+        return restore(BackupStorage.directory(directory), options);
     }
 
     /**
@@ -50,5 +63,5 @@ public interface Backups {
      * @throws io.flaredb.client.OutcomeUnknownException if the restore was interrupted, or has
      *     failed after it closed the cluster, for example on a full disk; call this method again
      */
-    RestoreResult restore(Path directory, RestoreOptions options);
+    RestoreResult restore(BackupStorage storage, RestoreOptions options);
 }

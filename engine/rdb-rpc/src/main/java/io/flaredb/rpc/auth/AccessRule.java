@@ -95,6 +95,7 @@ public enum AccessRule {
                 ClusterInitGrpc.getInitClusterMethod(),
                 PdRecoveryGrpc.getRebuildPdMethod(),
                 PlacementDriverGrpc.getAdvanceTsoMethod(),
+                PlacementDriverGrpc.getRecordBackupMethod(),
                 AuthGrpc.getGetPolicyMethod(),
                 AuthGrpc.getExportPolicyMethod(),
                 AuthGrpc.getImportPolicyMethod(),

@@ -253,8 +253,8 @@ public final class DataDirectory implements AutoCloseable {
 
     /** Makes the creation and deletion of this directory's entries durable. */
     public void sync() {
-        try (UninterruptibleFile entries = UninterruptibleFile.openDirectory(path)) {
-            entries.sync();
+        try {
+            UninterruptibleFile.syncDirectory(path);
         } catch (IOException e) {
             throw unusable(path, e);
         }

@@ -42,9 +42,17 @@ public final class UninterruptibleFile implements AutoCloseable {
                 path, Set.of(StandardOpenOption.CREATE, StandardOpenOption.WRITE));
     }
 
-    /** Opens a directory in order to sync its entries. */
-    public static UninterruptibleFile openDirectory(Path path) throws IOException {
-        return new UninterruptibleFile(path, Set.of(StandardOpenOption.READ));
+    /**
+     * Makes the creation, renaming and deletion of a directory's entries durable. Does nothing on a
+     * file system that is not POSIX, because Windows cannot open a directory.
+     */
+    public static void syncDirectory(Path path) throws IOException {
+        if (path.getFileSystem().supportedFileAttributeViews().contains("posix")) {
+            try (UninterruptibleFile entries =
+                    new UninterruptibleFile(path, Set.of(StandardOpenOption.READ))) {
+                entries.sync();
+            }
+        }
     }
 
     /** Writes all remaining bytes of {@code from} at the given offset. */

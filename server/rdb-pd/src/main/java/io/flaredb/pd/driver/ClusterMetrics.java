@@ -74,6 +74,10 @@ final class ClusterMetrics {
                 "flaredb.tso.ahead.seconds",
                 "How far the next timestamp is ahead of the clock",
                 () -> oracle.aheadMillis() / 1e3);
+        metrics.gauge(
+                "flaredb.backup.last.success.timestamp.seconds",
+                "When the last backup was completed, in seconds since 1970; 0 if there is none",
+                () -> metadata.lastBackupMillis() / 1e3);
     }
 
     private static double countRegions(

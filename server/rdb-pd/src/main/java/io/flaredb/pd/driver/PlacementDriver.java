@@ -29,6 +29,7 @@ import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.EventRecord;
 import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.proto.pd.RecordBackupResponse;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -254,6 +255,13 @@ public final class PlacementDriver implements AutoCloseable {
         return AdvanceTsoResponse.newBuilder()
                 .setTimestamp(oracle.advanceTo(RestoreFloor.of(request, nowMillis)))
                 .build();
+    }
+
+    /** Implements RecordBackup of pdpb.proto. Blocks until the time is committed. */
+    public RecordBackupResponse recordBackup(long requestClusterId) {
+        requireCluster(requestClusterId);
+        state.persistLastBackup(environment.clock().currentTimeMillis());
+        return RecordBackupResponse.getDefaultInstance();
     }
 
     /**

@@ -40,6 +40,7 @@ import org.jspecify.annotations.Nullable;
  * "access-policy"            [u32 n] n x [u64 request id][authpb.AccessPolicy]
  * "events"                   [pdpb.ListEventsResponse]
  * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
+ * "last-backup"              [u64 milliseconds since 1970]: when the last backup was completed
  * "lost-stores"              [u64 highest version base] n x [u64 id of a banned store]
  * "members"                  [u64 next member id][pdpb.GetClusterInfoResponse: members only]
  * "next-peer-id"             [u64 id]; if absent, derived from the peers of all regions
@@ -64,6 +65,7 @@ public final class MetadataCodec {
     private static final Bytes ACCESS_POLICY = Bytes.utf8("access-policy");
     private static final Bytes CONFIG = Bytes.utf8("config");
     private static final Bytes EVENTS = Bytes.utf8("events");
+    private static final Bytes LAST_BACKUP = Bytes.utf8("last-backup");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
     private static final Bytes NEXT_STORE_ID = Bytes.utf8("next-store-id");
     private static final Bytes LOST_STORES = Bytes.utf8("lost-stores");
@@ -131,6 +133,10 @@ public final class MetadataCodec {
                                 .addAllEvents(events)
                                 .build()
                                 .toByteArray()));
+    }
+
+    static RawEntry lastBackup(long millis) {
+        return new RawEntry(LAST_BACKUP, u64(millis));
     }
 
     public static RawEntry step(ScheduledStep step) {
@@ -261,6 +267,7 @@ public final class MetadataCodec {
         private final Map<Long, RegionRecovery> recoveries = new HashMap<>();
         private RecoveryState recovery = RecoveryState.NONE; // without the pending recoveries
         private long tsoHighWaterMark;
+        private long lastBackupMillis;
         private int clusterVersion;
         private MemberList members = MemberList.EMPTY;
         private PolicyState policy = PolicyState.EMPTY;
@@ -294,6 +301,8 @@ public final class MetadataCodec {
                 policy = readPolicy(value);
             } else if (key.equals(EVENTS)) {
                 events = ListEventsResponse.parseFrom(value.unsafeArray()).getEventsList();
+            } else if (key.equals(LAST_BACKUP)) {
+                lastBackupMillis = readU64(key, value);
             } else if (key.equals(CONFIG)) {
                 config = ClusterConfig.parseFrom(value.unsafeArray());
             } else if (startsWith(key, STEP)) {
@@ -349,6 +358,10 @@ public final class MetadataCodec {
 
         List<EventRecord> events() {
             return events;
+        }
+
+        long lastBackupMillis() {
+            return lastBackupMillis;
         }
 
         public long tsoHighWaterMark() {

@@ -43,6 +43,9 @@ public final class MetadataStore implements HighWaterMarkStore {
     /** Written only while holding the lock. */
     private volatile PolicyState policy;
 
+    /** Written only while holding the lock. */
+    private volatile long lastBackupMillis;
+
     private volatile long highWaterMark;
     private volatile List<EventRecord> events;
 
@@ -57,6 +60,7 @@ public final class MetadataStore implements HighWaterMarkStore {
         this.state = committed.build();
         this.policy = committed.policy();
         this.events = committed.events();
+        this.lastBackupMillis = committed.lastBackupMillis();
         this.highWaterMark = committed.tsoHighWaterMark();
     }
 
@@ -130,6 +134,22 @@ public final class MetadataStore implements HighWaterMarkStore {
         if (!next.equals(events)) {
             log.commit(List.of(MetadataCodec.events(next)));
             events = next;
+        }
+    }
+
+    /** Returns when the last backup was completed, in milliseconds since 1970, or 0. */
+    public long lastBackupMillis() {
+        return lastBackupMillis;
+    }
+
+    /** Commits the time of a backup. It may decrease, so that a wrong clock has no lasting effect. */
+    public void persistLastBackup(long millis) {
+        writeLock.lock();
+        try {
+            log.commit(List.of(MetadataCodec.lastBackup(millis)));
+            lastBackupMillis = millis;
+        } finally {
+            writeLock.unlock();
         }
     }
 

@@ -18,10 +18,9 @@ final class SupersededMarker {
     /** Marks the directory durably, and returns the error with which the process must stop. */
     static DataDirectoryUnusableException write(Path dataDir) {
         DataDirectoryUnusableException error = error(dataDir);
-        try (UninterruptibleFile marker = UninterruptibleFile.open(dataDir.resolve(NAME));
-                UninterruptibleFile entries = UninterruptibleFile.openDirectory(dataDir)) {
+        try (UninterruptibleFile marker = UninterruptibleFile.open(dataDir.resolve(NAME))) {
             marker.sync();
-            entries.sync();
+            UninterruptibleFile.syncDirectory(dataDir);
         } catch (IOException e) {
             error.addSuppressed(e);
         }

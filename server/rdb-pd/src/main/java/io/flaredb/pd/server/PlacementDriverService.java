@@ -40,6 +40,8 @@ import io.flaredb.proto.pd.ListSchedulersResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.ListStoresResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RecordBackupRequest;
+import io.flaredb.proto.pd.RecordBackupResponse;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionHeartbeatBatch;
@@ -408,6 +410,12 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     @Override
     public void advanceTso(AdvanceTsoRequest request, StreamObserver<AdvanceTsoResponse> observer) {
         submitWrite(request, observer, driver -> driver.advanceTso(request));
+    }
+
+    @Override
+    public void recordBackup(
+            RecordBackupRequest request, StreamObserver<RecordBackupResponse> observer) {
+        submitWrite(request, observer, driver -> driver.recordBackup(request.getClusterId()));
     }
 
     @Override

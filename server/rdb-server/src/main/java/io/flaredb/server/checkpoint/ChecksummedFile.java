@@ -69,9 +69,7 @@ record ChecksummedFile(Path dataDir, String name, Runnable checkDirectory) {
                 file.sync();
             }
             Files.move(temporary, dataDir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
-            try (UninterruptibleFile entries = UninterruptibleFile.openDirectory(dataDir)) {
-                entries.sync();
-            }
+            UninterruptibleFile.syncDirectory(dataDir);
         } catch (IOException e) {
             throw DataDirectory.unusable(dataDir, e);
         }

@@ -2,10 +2,9 @@ package io.flaredb.client.internal.backups;
 
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.client.backup.BackupStorage;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
@@ -23,12 +22,12 @@ public record BackupChain(List<StoredBackup> backups) {
     private static final int BUFFER_BYTES = 1 << 20;
 
     /** Finds the bases of a backup, and verifies the checksum of every file. */
-    public static BackupChain verify(Path directory, BackupProgress progress) {
-        Deque<StoredBackup> backups = new ArrayDeque<>(List.of(StoredBackup.open(directory)));
+    public static BackupChain verify(BackupStorage storage, BackupProgress progress) {
+        Deque<StoredBackup> backups = new ArrayDeque<>(List.of(StoredBackup.open(storage)));
         while (backups.getFirst().base().isPresent()) {
             if (backups.size() == MAX_LENGTH) {
                 throw BackupErrors.corrupt(
-                        directory.resolve(StoredBackup.MANIFEST),
+                        backups.getLast().manifestFile(),
                         "its chain has more than " + MAX_LENGTH + " backups");
             }
             backups.addFirst(openBase(backups.getFirst()));
@@ -39,16 +38,20 @@ public record BackupChain(List<StoredBackup> backups) {
     }
 
     private static StoredBackup openBase(StoredBackup backup) {
-        Path directory = backup.base().orElseThrow();
+        BackupStorage storage = backup.base().orElseThrow();
         long id = backup.manifest().getBaseId();
         String needs =
                 "backup %s needs its base %s in %s"
-                        .formatted(backup.directory(), StoredBackup.formatId(id), directory);
-        if (Files.notExists(directory)) {
-            throw new CorruptionException(
-                    needs + ", which does not exist; move or link the base there");
+                        .formatted(backup.storage().location(), StoredBackup.formatId(id), storage.location());
+        try {
+            if (StoredBackup.isEmpty(storage)) {
+                throw new CorruptionException(
+                        needs + ", which does not exist or is empty; move the base there");
+            }
+        } catch (IOException e) {
+            throw BackupErrors.failed("read", storage.location(), e);
         }
-        StoredBackup base = StoredBackup.open(directory);
+        StoredBackup base = StoredBackup.open(storage);
         if (base.manifest().getId() != id) {
             throw new CorruptionException(
                     needs
@@ -66,7 +69,7 @@ public record BackupChain(List<StoredBackup> backups) {
         for (StoredBackup backup : backups) {
             for (int i = 0; i < backup.manifest().getFilesCount(); i++) {
                 CRC32C crc = new CRC32C();
-                try (InputStream in = Files.newInputStream(backup.dataFile(i))) {
+                try (InputStream in = backup.readDataFile(i)) {
                     for (int size = in.read(buffer); size >= 0; size = in.read(buffer)) {
                         crc.update(buffer, 0, size);
                         done += size;

@@ -1,12 +1,13 @@
 package io.flaredb.client.internal.backups;
 
-import com.google.common.base.Joiner;
 import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.backup.BackupOptions;
+import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.client.backup.Backups;
 import io.flaredb.client.backup.RestoreOptions;
 import io.flaredb.client.backup.RestoreResult;
@@ -18,14 +19,13 @@ import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.proto.auth.ExportPolicyResponse;
 import io.flaredb.proto.backup.BackupManifest;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.function.Supplier;
 
 /** Implements {@link Backups} for a remote or embedded backend. Thread-safe. */
 public final class BackupClient implements Backups {
-    private static final long FILE_BYTES = 64L << 20;
+    private static final System.Logger LOG = System.getLogger(BackupClient.class.getName());
 
     private final BackupRpcs cluster;
     private final Supplier<Snapshot> snapshots;
@@ -36,23 +36,30 @@ public final class BackupClient implements Backups {
     }
 
     @Override
-    public BackupInfo create(Path directory, BackupOptions options) {
-        try (BackupDirectoryWriter out = new BackupDirectoryWriter(directory, FILE_BYTES)) {
+    public BackupInfo create(BackupStorage storage, BackupOptions options) {
+        BackupInfo info = write(storage, options).describe();
+        try {
+            cluster.recordBackup();
+        } catch (FlareDbException e) { // a cluster with full disks must still be able to back up
+            LOG.log(
+                    System.Logger.Level.WARNING,
+                    "the backup is complete, but the cluster may not have recorded its time: "
+                            + e.getMessage());
+        }
+        return info;
+    }
 
+    private StoredBackup write(BackupStorage storage, BackupOptions options) {
+        long id = new SecureRandom().nextLong(1, Long.MAX_VALUE);
+        try (BackupWriter out = new BackupWriter(storage, id, BackupWriter.FILE_BYTES)) {
             BackupManifest.Builder manifest =
-                    BackupManifest.newBuilder()
-                            .setId(new SecureRandom().nextLong(1, Long.MAX_VALUE))
-                            .setClusterId(cluster.clusterId());
+                    BackupManifest.newBuilder().setClusterId(cluster.clusterId());
             BackupChain base = new BackupChain(List.of());
             if (options.base().isPresent()) {
+                manifest.setBasePath(pathToBase(storage, options.base().get()));
                 base = BackupChain.verify(options.base().get(), options.progress());
                 checkBase(base, manifest.getClusterId());
-                manifest.setBaseId(base.newest().manifest().getId())
-                        .setBasePath(
-                                Joiner.on('/')
-                                        .join(
-                                                out.directory()
-                                                        .relativize(base.newest().directory())));
+                manifest.setBaseId(base.newest().manifest().getId());
             }
             ClusterSettings settings = cluster.admin().settings();
             manifest.setReplicas(settings.replicas())
@@ -69,14 +76,22 @@ public final class BackupClient implements Backups {
                                 cluster, snapshot, new DeltaWriter(older, out), manifest, options)
                         .run();
             }
-            return out.commit(manifest).describe();
+            return out.commit(manifest);
         } catch (SnapshotLostException e) {
             throw new UnavailableException(
                     "the backup has lost its snapshot, because all replicas of a region restarted or moved, or the snapshot expired; repeat the backup",
                     e);
         } catch (IOException e) {
-            throw BackupErrors.failed("write the backup", directory, e);
+            throw BackupErrors.failed("write the backup", storage.location(), e);
         }
+    }
+
+    private static String pathToBase(BackupStorage storage, BackupStorage base) {
+        return storage.pathTo(base)
+                .orElseThrow(() ->
+                        new RequestRejectedException(
+                                "no relative path leads from %s to the base %s; both must be directories, or be in the same bucket"
+                                        .formatted(storage.location(), base.location())));
     }
 
     private static void checkBase(BackupChain chain, long clusterId) {
@@ -85,14 +100,14 @@ public final class BackupClient implements Backups {
             throw new RequestRejectedException(
                     "the base %s is a backup of cluster %s, but this is cluster %s; create a full backup"
                             .formatted(
-                                    base.directory(),
+                                    base.storage().location(),
                                     Long.toUnsignedString(base.manifest().getClusterId()),
                                     Long.toUnsignedString(clusterId)));
         }
         if (chain.backups().size() == BackupChain.MAX_LENGTH) {
             throw new RequestRejectedException(
                     "the base %s ends a chain of %d backups, which is the maximum; choose an older base or create a full backup"
-                            .formatted(base.directory(), BackupChain.MAX_LENGTH));
+                            .formatted(base.storage().location(), BackupChain.MAX_LENGTH));
         }
     }
 
@@ -104,9 +119,9 @@ public final class BackupClient implements Backups {
     }
 
     @Override
-    public RestoreResult restore(Path directory, RestoreOptions options) {
+    public RestoreResult restore(BackupStorage storage, RestoreOptions options) {
         return new RestoreAttempt(
-                        cluster, BackupChain.verify(directory, options.progress()), options)
+                        cluster, BackupChain.verify(storage, options.progress()), options)
                 .run();
     }
 }

@@ -5,23 +5,22 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
-import java.nio.file.Path;
 
 /** Creates the exceptions that name a file of a backup. */
 final class BackupErrors {
     private BackupErrors() {}
 
-    static CorruptionException corrupt(Path file, String reason) {
+    static CorruptionException corrupt(String file, String reason) {
         return new CorruptionException("backup file %s is corrupt: %s".formatted(file, reason));
     }
 
-    static RuntimeException cannotRead(Path file, IOException cause) {
+    static RuntimeException cannotRead(String file, IOException cause) {
         return cause instanceof NoSuchFileException
                 ? new CorruptionException("backup file %s is missing".formatted(file), cause)
                 : failed("read", file, cause);
     }
 
-    static UncheckedIOException failed(String action, Path file, IOException cause) {
+    static UncheckedIOException failed(String action, String file, IOException cause) {
         String reason =
                 cause instanceof FileSystemException failure
                         ? failure.getReason()

@@ -143,6 +143,10 @@ record BackupRpcs(Backend backend, OperationRunner runner) {
         return call(deadline -> backend.advanceTso(request, deadline)).getTimestamp();
     }
 
+    void recordBackup() {
+        call(backend::recordBackup);
+    }
+
     ExportPolicyResponse exportPolicy() {
         return call(backend.auth()::exportPolicy);
     }

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.backups;
 
+import com.google.common.io.ByteStreams;
 import com.google.common.io.Closeables;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.ExtensionRegistryLite;
@@ -8,11 +9,13 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.proto.backup.BackupRecord;
 import io.flaredb.proto.kv.BackupEntry;
+import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.file.Files;
 import java.util.zip.CRC32C;
 import java.util.zip.CheckedInputStream;
+import java.util.zip.GZIPInputStream;
+import java.util.zip.ZipException;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,11 +26,15 @@ final class DataFileReader implements AutoCloseable {
     private static final int BUFFER_BYTES = 64 << 10;
     private static final int MAX_RECORD_BYTES = SizeLimits.MAX_BATCH_BYTES;
 
+    /** Bounds the decompression of a forged file. */
+    private static final int MAX_FILE_BYTES = BackupWriter.FILE_BYTES + MAX_RECORD_BYTES;
+
     private final StoredBackup backup;
     private final CRC32C crc = new CRC32C();
     private int index = -1;
     private @Nullable BackupEntry previous;
     private InputStream file = InputStream.nullInputStream();
+    private InputStream decompressed = InputStream.nullInputStream();
     private CodedInputStream records = CodedInputStream.newInstance(new byte[0]);
 
     DataFileReader(StoredBackup backup) {
@@ -39,7 +46,7 @@ final class DataFileReader implements AutoCloseable {
         try {
             while (records.isAtEnd()) {
                 if (index >= 0) {
-                    backup.checkChecksum(index, crc);
+                    finishFile();
                 }
                 if (index + 1 == backup.manifest().getFilesCount()) {
                     return null;
@@ -57,16 +64,29 @@ final class DataFileReader implements AutoCloseable {
             return record;
         } catch (InvalidProtocolBufferException e) {
             throw corrupt("a record cannot be parsed");
+        } catch (ZipException | EOFException e) {
+            throw corrupt("it cannot be decompressed");
         } catch (IOException e) {
             throw BackupErrors.cannotRead(backup.dataFile(index), e);
         }
     }
 
+    private void finishFile() throws IOException {
+        if (decompressed.read() >= 0) {
+            throw corrupt("it decompresses to more than " + MAX_FILE_BYTES + " bytes");
+        }
+        ByteStreams.exhaust(file);
+        backup.checkChecksum(index, crc);
+    }
+
     private void openNextFile() throws IOException {
-        file.close();
+        close();
         crc.reset();
-        file = Files.newInputStream(backup.dataFile(++index));
-        records = CodedInputStream.newInstance(new CheckedInputStream(file, crc), BUFFER_BYTES);
+        file = new CheckedInputStream(backup.readDataFile(++index), crc);
+        decompressed = new GZIPInputStream(file, BUFFER_BYTES);
+        records =
+                CodedInputStream.newInstance(
+                        ByteStreams.limit(decompressed, MAX_FILE_BYTES), BUFFER_BYTES);
         records.setSizeLimit(MAX_RECORD_BYTES);
     }
 
@@ -76,6 +96,7 @@ final class DataFileReader implements AutoCloseable {
 
     @Override
     public void close() {
+        Closeables.closeQuietly(decompressed);
         Closeables.closeQuietly(file);
     }
 }

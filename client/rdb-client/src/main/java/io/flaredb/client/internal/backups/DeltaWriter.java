@@ -10,9 +10,9 @@ import java.io.IOException;
  */
 final class DeltaWriter {
     private final ChainReader base;
-    private final BackupDirectoryWriter out;
+    private final BackupWriter out;
 
-    DeltaWriter(ChainReader base, BackupDirectoryWriter out) {
+    DeltaWriter(ChainReader base, BackupWriter out) {
         this.base = base;
         this.out = out;
     }

@@ -5,7 +5,6 @@ import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.proto.backup.BackupManifest;
 import java.nio.ByteBuffer;
-import java.nio.file.Path;
 import java.util.zip.CRC32C;
 
 /**
@@ -13,11 +12,11 @@ import java.util.zip.CRC32C;
  * of all before]}.
  */
 final class ManifestCodec {
-    /** Enough for the largest access policy and for 64 TiB of data files. */
-    static final int MAX_BYTES = 16 << 20;
+    /** Enough for the largest access policy and for 16 TiB of data. */
+    static final int MAX_BYTES = 32 << 20;
 
     private static final long MAGIC = 0x464c41524542414bL;
-    private static final int FORMAT = 1;
+    private static final int FORMAT = 2;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
 
     private ManifestCodec() {}
@@ -29,7 +28,7 @@ final class ManifestCodec {
         return out.putInt(checksum(out.array(), out.position())).array();
     }
 
-    static BackupManifest decode(Path file, byte[] content) {
+    static BackupManifest decode(String file, byte[] content) {
         ByteBuffer in = ByteBuffer.wrap(content);
         int end = content.length - Integer.BYTES;
         if (end < HEADER_BYTES || in.getLong() != MAGIC) {
@@ -41,17 +40,16 @@ final class ManifestCodec {
         int format = in.getInt();
         if (format != FORMAT) {
             throw new RequestRejectedException(
-                    "backup file %s has format %d, but this release reads format %d; upgrade FlareDB"
+                    "backup file %s has format %d, but this release reads format %d; use the release that wrote it"
                             .formatted(file, format, FORMAT));
         }
         try {
             BackupManifest manifest = BackupManifest.parseFrom(in.limit(end));
-            Path unusedBase = file.resolveSibling(manifest.getBasePath());
             manifest.getNamespacesList()
                     .forEach(each -> Namespace.of(each.getType(), each.getName()));
             return manifest;
         } catch (IllegalArgumentException e) {
-            throw BackupErrors.corrupt(file, "it has an invalid base path or key space name");
+            throw BackupErrors.corrupt(file, "it has an invalid key space name");
         } catch (InvalidProtocolBufferException e) {
             throw BackupErrors.corrupt(file, "it cannot be parsed");
         }

@@ -246,7 +246,7 @@ final class RestoreAttempt {
         long loadedBytes = pipeline.finish();
         if (loadedBytes != manifest.getDataBytes()) {
             throw BackupErrors.corrupt(
-                    chain.newest().directory().resolve(StoredBackup.MANIFEST),
+                    chain.newest().manifestFile(),
                     "it lists %d bytes of data, but the files have %d"
                             .formatted(manifest.getDataBytes(), loadedBytes));
         }

@@ -1,67 +1,81 @@
 package io.flaredb.client.internal.backups;
 
+import com.google.common.io.ByteStreams;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.backup.BackupInfo;
+import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.backup.BackupFile;
 import io.flaredb.proto.backup.BackupManifest;
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
-import java.nio.file.Path;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 
-/**
- * The directory of one complete backup.
- *
- * @param directory without symbolic links, because the base's path is relative to it
- */
-public record StoredBackup(Path directory, BackupManifest manifest) {
+/** One complete backup and its storage. */
+public record StoredBackup(BackupStorage storage, BackupManifest manifest) {
     static final String MANIFEST = "MANIFEST";
 
     /** Reads the manifest, and checks that every data file exists and has its size. */
-    public static StoredBackup open(Path directory) {
-        Path file = directory.resolve(MANIFEST);
-        StoredBackup backup;
-        try (InputStream in = Files.newInputStream(file)) {
-            backup =
-                    new StoredBackup(
-                            directory.toRealPath(),
-                            ManifestCodec.decode(file, in.readNBytes(ManifestCodec.MAX_BYTES)));
+    public static StoredBackup open(BackupStorage storage) {
+        String file = locate(storage, MANIFEST);
+        try {
+            StoredBackup backup =
+                    new StoredBackup(storage, ManifestCodec.decode(file, readManifest(storage)));
+            backup.checkSizes();
+            return backup;
+        } catch (IOException e) {
+            throw BackupErrors.cannotRead(file, e);
+        }
+    }
+
+    private static byte[] readManifest(BackupStorage storage) throws IOException {
+        try (InputStream in = storage.read(MANIFEST)) {
+            return in.readNBytes(ManifestCodec.MAX_BYTES);
         } catch (NoSuchFileException e) {
             throw new CorruptionException(
                     "backup file %s is missing: %s"
                             .formatted(
-                                    file,
-                                    Files.isDirectory(directory)
-                                            ? "the backup is incomplete, or the directory is not a backup"
-                                            : "the directory does not exist"),
+                                    locate(storage, MANIFEST),
+                                    isEmpty(storage)
+                                            ? "the location is empty or does not exist"
+                                            : "the backup is incomplete, or the location is not a backup"),
                     e);
-        } catch (IOException e) {
-            throw BackupErrors.cannotRead(file, e);
         }
-        for (int i = 0; i < backup.manifest.getFilesCount(); i++) {
-            backup.checkSize(i);
-        }
-        return backup;
     }
 
-    private void checkSize(int index) {
-        Path file = dataFile(index);
-        long expected = manifest.getFiles(index).getSizeBytes();
-        try {
-            long size = Files.size(file);
+    static boolean isEmpty(BackupStorage storage) throws IOException {
+        try (Stream<BackupStorage.Entry> entries = storage.list()) {
+            return entries.findAny().isEmpty();
+        }
+    }
+
+    /** Uses one listing, because a request per file would take minutes in an object store. */
+    void checkSizes() throws IOException {
+        Map<String, Long> sizes = new HashMap<>();
+        for (int i = 0; i < manifest.getFilesCount(); i++) {
+            sizes.put(dataFileName(manifest.getId(), i), -1L);
+        }
+        try (Stream<BackupStorage.Entry> entries = storage.list()) {
+            entries.forEach(entry -> sizes.replace(entry.name(), entry.sizeBytes()));
+        }
+        for (int i = 0; i < manifest.getFilesCount(); i++) {
+            long size = sizes.getOrDefault(dataFileName(manifest.getId(), i), -1L);
+            long expected = manifest.getFiles(i).getSizeBytes();
+            if (size < 0) {
+                throw BackupErrors.cannotRead(dataFile(i), new NoSuchFileException(dataFile(i)));
+            }
             if (size != expected) {
                 throw BackupErrors.corrupt(
-                        file, "it has %d bytes instead of %d".formatted(size, expected));
+                        dataFile(i), "it has %d bytes instead of %d".formatted(size, expected));
             }
-        } catch (IOException e) {
-            throw BackupErrors.cannotRead(file, e);
         }
     }
 
@@ -71,22 +85,46 @@ public record StoredBackup(Path directory, BackupManifest manifest) {
         }
     }
 
-    static String dataFileName(int index) {
-        return String.format(Locale.ROOT, "%06d.data", index + 1);
+    static String dataFileName(long id, int index) {
+        return String.format(Locale.ROOT, "%s-%06d.gz", formatId(id), index + 1);
     }
 
     static String formatId(long id) {
         return HexFormat.of().toHexDigits(id);
     }
 
-    Path dataFile(int index) {
-        return directory.resolve(dataFileName(index));
+    /** Opens a data file. The stream ends at the size that the manifest states. */
+    InputStream readDataFile(int index) throws IOException {
+        return ByteStreams.limit(
+                storage.read(dataFileName(manifest.getId(), index)),
+                manifest.getFiles(index).getSizeBytes());
     }
 
-    Optional<Path> base() {
-        return manifest.getBaseId() == 0
-                ? Optional.empty()
-                : Optional.of(directory.resolve(manifest.getBasePath()).normalize());
+    /** Returns the path or URL of a data file, for messages. */
+    String dataFile(int index) {
+        return locate(storage, dataFileName(manifest.getId(), index));
+    }
+
+    /** Returns the path or URL of the manifest, for messages. */
+    String manifestFile() {
+        return locate(storage, MANIFEST);
+    }
+
+    private static String locate(BackupStorage storage, String name) {
+        return storage.location() + "/" + name;
+    }
+
+    Optional<BackupStorage> base() {
+        try {
+            return manifest.getBaseId() == 0
+                    ? Optional.empty()
+                    : Optional.of(storage.resolve(manifest.getBasePath()));
+        } catch (IllegalArgumentException e) {
+            throw new CorruptionException(
+                    "backup %s needs its base at the relative path %s, which is not valid there"
+                            .formatted(storage.location(), manifest.getBasePath()),
+                    e);
+        }
     }
 
     long storedBytes() {
@@ -99,7 +137,7 @@ public record StoredBackup(Path directory, BackupManifest manifest) {
                 manifest.getClusterId(),
                 manifest.getTimestamp(),
                 Instant.ofEpochMilli(manifest.getCreatedMs()),
-                base(),
+                base().map(BackupStorage::location),
                 manifest.getRawKeys(),
                 manifest.getCasKeys(),
                 manifest.getLeasedKeys(),

@@ -44,6 +44,8 @@ import io.flaredb.proto.pd.ListEventsRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RecordBackupRequest;
+import io.flaredb.proto.pd.RecordBackupResponse;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
@@ -248,6 +250,15 @@ public final class RemoteBackend implements Backend {
                 PlacementDriverGrpc.getAdvanceTsoMethod(),
                 cluster -> request.toBuilder().setClusterId(cluster).build(),
                 "the timestamps may have been advanced",
+                deadline);
+    }
+
+    @Override
+    public CompletableFuture<RecordBackupResponse> recordBackup(Deadline deadline) {
+        return placement.change(
+                PlacementDriverGrpc.getRecordBackupMethod(),
+                cluster -> RecordBackupRequest.newBuilder().setClusterId(cluster).build(),
+                "the backup may have been recorded",
                 deadline);
     }
 

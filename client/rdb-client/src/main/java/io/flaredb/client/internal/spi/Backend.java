@@ -17,6 +17,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.AdvanceTsoRequest;
 import io.flaredb.proto.pd.AdvanceTsoResponse;
+import io.flaredb.proto.pd.RecordBackupResponse;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.proto.pd.SetRegionSettingResponse;
 import io.flaredb.proto.region.SplitRegionResponse;
@@ -80,6 +81,9 @@ public interface Backend extends AutoCloseable {
 
     /** Calls AdvanceTso. The backend fills in the cluster ID. */
     CompletableFuture<AdvanceTsoResponse> advanceTso(AdvanceTsoRequest request, Deadline deadline);
+
+    /** Calls RecordBackup. */
+    CompletableFuture<RecordBackupResponse> recordBackup(Deadline deadline);
 
     /** Calls SetRegionSetting. The backend fills in the cluster ID. */
     CompletableFuture<SetRegionSettingResponse> setRegionSetting(

@@ -8,7 +8,9 @@ import com.google.protobuf.ByteString;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.backup.BackupFiles;
 import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.proto.backup.BackupManifest;
+import io.flaredb.proto.backup.BackupRecord;
 import io.flaredb.proto.kv.BackupEntry;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -71,7 +73,7 @@ class BackupFilesTest {
         write("full", null, entries("a"));
         write("next", "full", entries("b"));
         for (String name :
-                List.of("full/MANIFEST", "full/000001.data", "next/MANIFEST", "next/000002.data")) {
+                List.of("full/MANIFEST", "full/0000000000000001-000001.gz", "next/MANIFEST", "next/0000000000000002-000002.gz")) {
             Path file = root.resolve(name);
             byte[] intact = Files.readAllBytes(file);
             switch (damage) {
@@ -93,9 +95,9 @@ class BackupFilesTest {
     void detectsAChangeAfterTheVerification() throws IOException {
         write("full", null, entries("a"));
         BackupChain verified = chain("full");
-        flipBit(root.resolve("full/000002.data"));
+        flipBit(root.resolve("full/0000000000000001-000002.gz"));
 
-        assertThatThrownBy(() -> read(verified)).hasMessageContaining("000002.data is corrupt");
+        assertThatThrownBy(() -> read(verified)).hasMessageContaining("000002.gz is corrupt");
     }
 
     @Test
@@ -107,7 +109,7 @@ class BackupFilesTest {
         assertThatThrownBy(() -> chain("next"))
                 .hasMessageContainingAll("base 0000000000000001", "full, which does not exist");
         assertThat(BackupFiles.describe(root.resolve("next")).base())
-                .contains(root.toRealPath().resolve("full"));
+                .contains(root.toRealPath().resolve("full").toString());
         write("full", null, entries("a"));
         assertThatThrownBy(() -> chain("next")).hasMessageContaining("0000000000000003 instead");
     }
@@ -116,7 +118,7 @@ class BackupFilesTest {
     void onlyTheOwnerCanReadABackup() throws IOException {
         write("full", null, entries("a"));
 
-        for (String name : List.of("full", "full/MANIFEST", "full/000001.data")) {
+        for (String name : List.of("full", "full/MANIFEST", "full/0000000000000001-000001.gz")) {
             assertThat(
                             PosixFilePermissions.toString(
                                     Files.getPosixFilePermissions(root.resolve(name))))
@@ -131,6 +133,56 @@ class BackupFilesTest {
         assertThatThrownBy(() -> write("full", null, entries("b")))
                 .hasMessageContaining("not an empty directory");
         assertThat(read(chain("full"))).isEqualTo(entries("a"));
+    }
+
+    @Test
+    void compressesTheData() throws IOException {
+        write("full", null, entries("a"));
+
+        assertThat(chain("full").newest().storedBytes()).isLessThan(100);
+    }
+
+    @Test
+    void stopsDecompressingAFileThatNoWriterProduces() throws IOException {
+        try (BackupWriter out = new BackupWriter(storage("forged"), 1, Integer.MAX_VALUE)) {
+            for (int i = 0; i < 100; i++) {
+                out.append(
+                        BackupRecord.newBuilder()
+                                .setEntry(
+                                        BackupEntry.newBuilder()
+                                                .setKey(ByteString.copyFrom(new byte[] {(byte) i}))
+                                                .setValue(ByteString.copyFrom(new byte[1 << 19])))
+                                .build());
+            }
+            out.commit(BackupManifest.newBuilder());
+        }
+
+        assertThatThrownBy(() -> read(chain("forged"))).isInstanceOf(CorruptionException.class);
+    }
+
+    @Test
+    void rejectsASecondWriterBeforeTheFirstHasData() throws IOException {
+        try (BackupWriter first = new BackupWriter(storage("full"), 7, 200)) {
+            assertThatThrownBy(() -> write("full", null, entries("b")))
+                    .hasMessageContaining("not an empty directory");
+            first.commit(BackupManifest.newBuilder());
+        }
+
+        assertThat(chain("full").newest().manifest().getId()).isEqualTo(7);
+    }
+
+    @Test
+    void aWriterWhoseFilesWereDeletedCommitsNothingAndSparesItsSuccessor() throws IOException {
+        try (BackupWriter first = new BackupWriter(storage("full"), 7, 200)) {
+            first.append(BackupRecord.newBuilder().setEntry(entries("a").get(0)).build());
+            Files.move(root.resolve("full"), root.resolve("deleted"));
+            write("full", null, entries("b"));
+
+            assertThatThrownBy(() -> first.commit(BackupManifest.newBuilder()))
+                    .hasMessageContaining("0000000000000007-000001.gz is missing");
+        }
+
+        assertThat(read(chain("full"))).isEqualTo(entries("b"));
     }
 
     private static void flipBit(Path file) throws IOException {
@@ -150,8 +202,12 @@ class BackupFilesTest {
                 .toList();
     }
 
+    private BackupStorage storage(String name) {
+        return BackupStorage.directory(root.resolve(name));
+    }
+
     private BackupChain chain(String name) {
-        return BackupChain.verify(root.resolve(name), BackupProgress.NONE);
+        return BackupChain.verify(storage(name), BackupProgress.NONE);
     }
 
     private static List<BackupEntry> read(BackupChain chain) {
@@ -163,11 +219,11 @@ class BackupFilesTest {
     private void write(String name, @Nullable String base, Collection<BackupEntry> entries)
             throws IOException {
         BackupChain older = base == null ? new BackupChain(List.of()) : chain(base);
-        BackupManifest.Builder manifest = BackupManifest.newBuilder().setId(nextId++);
+        BackupManifest.Builder manifest = BackupManifest.newBuilder();
         if (base != null) {
             manifest.setBaseId(older.newest().manifest().getId()).setBasePath("../" + base);
         }
-        try (BackupDirectoryWriter out = new BackupDirectoryWriter(root.resolve(name), 200);
+        try (BackupWriter out = new BackupWriter(storage(name), nextId++, 200);
                 ChainReader reader = new ChainReader(older)) {
             DeltaWriter delta = new DeltaWriter(reader, out);
             for (BackupEntry entry : entries) {

@@ -8,6 +8,7 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.backup.BackupProgress;
+import io.flaredb.client.backup.BackupStorage;
 import io.flaredb.fuzz.harness.Finding;
 import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzTarget;
@@ -26,6 +27,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
 import java.util.zip.CRC32C;
+import java.util.zip.GZIPOutputStream;
 
 /**
  * Fuzzes a chain of two backups. The fields of an input are the newer manifest, its data file, and
@@ -100,7 +102,7 @@ public final class BackupFilesTarget implements FuzzTarget {
         }
         write("base", BackupManifest.newBuilder().setId(1), fields.get(2));
         try {
-            read(BackupChain.verify(directory.resolve("next"), BackupProgress.NONE));
+            read(BackupChain.verify(BackupStorage.directory(directory.resolve("next")), BackupProgress.NONE));
         } catch (CorruptionException | RequestRejectedException | UncheckedIOException e) {
             // These are documented. The path of a base can name something that is not readable.
         }
@@ -117,14 +119,24 @@ public final class BackupFilesTarget implements FuzzTarget {
         }
     }
 
-    private void write(String name, BackupManifest.Builder manifest, byte[] data)
+    private void write(String name, BackupManifest.Builder manifest, byte[] records)
             throws IOException {
         Path backup = Files.createDirectories(directory.resolve(name));
+        ByteArrayOutputStream compressed = new ByteArrayOutputStream();
+        try (GZIPOutputStream gzip = new GZIPOutputStream(compressed)) {
+            gzip.write(records);
+        }
+        byte[] data = compressed.toByteArray();
         CRC32C crc = new CRC32C();
         crc.update(data);
         manifest.addFiles(
                 BackupFile.newBuilder().setSizeBytes(data.length).setCrc32C((int) crc.getValue()));
-        Files.write(backup.resolve(StoredBackup.dataFileName(0)), data);
+        try (Stream<Path> files = Files.list(backup)) { // their names depend on the input
+            for (Path file : files.toList()) {
+                Files.delete(file);
+            }
+        }
+        Files.write(backup.resolve(StoredBackup.dataFileName(manifest.getId(), 0)), data);
         Files.write(backup.resolve(StoredBackup.MANIFEST), ManifestCodec.encode(manifest.build()));
     }
 }

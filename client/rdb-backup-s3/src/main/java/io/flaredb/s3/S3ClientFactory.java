@@ -1,0 +1,113 @@
+package io.flaredb.s3;
+
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.RequestRejectedException;
+import java.time.Duration;
+import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
+import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
+import software.amazon.awssdk.awscore.retry.AwsRetryStrategy;
+import software.amazon.awssdk.core.SdkSystemSetting;
+import software.amazon.awssdk.core.checksums.RequestChecksumCalculation;
+import software.amazon.awssdk.core.checksums.ResponseChecksumValidation;
+import software.amazon.awssdk.core.exception.SdkException;
+import software.amazon.awssdk.http.urlconnection.UrlConnectionHttpClient;
+import software.amazon.awssdk.regions.Region;
+import software.amazon.awssdk.regions.providers.AwsProfileRegionProvider;
+import software.amazon.awssdk.regions.providers.AwsRegionProviderChain;
+import software.amazon.awssdk.regions.providers.DefaultAwsRegionProviderChain;
+import software.amazon.awssdk.regions.providers.SystemSettingsRegionProvider;
+import software.amazon.awssdk.retries.api.RetryStrategy;
+import software.amazon.awssdk.services.s3.S3Client;
+import software.amazon.awssdk.services.s3.S3ClientBuilder;
+
+/** Creates an S3 client from the AWS SDK's standard environment variables and profiles. */
+final class S3ClientFactory {
+    /** With the SDK's backoff, the attempts span about half a minute. */
+    private static final int DEFAULT_ATTEMPTS = 10;
+
+    /** Ends an upload that the server has stopped reading. Sockets have no write timeout. */
+    private static final Duration ATTEMPT_TIMEOUT = Duration.ofMinutes(5);
+
+    private S3ClientFactory() {}
+
+    static S3Client fromEnvironment() {
+        try {
+            boolean customEndpoint = hasCustomEndpoint();
+            RetryStrategy retries =
+                    AwsRetryStrategy.standardRetryStrategy().toBuilder()
+                            .maxAttempts(
+                                    SdkSystemSetting.AWS_MAX_ATTEMPTS
+                                            .getIntegerValue()
+                                            .orElse(DEFAULT_ATTEMPTS))
+                            .build();
+            return builder()
+                    .region(region(customEndpoint))
+                    .credentialsProvider(credentials())
+                    .forcePathStyle(customEndpoint)
+                    // Many other servers reject the SDK's trailing checksums and chunk signatures.
+                    .requestChecksumCalculation(RequestChecksumCalculation.WHEN_REQUIRED)
+                    .responseChecksumValidation(ResponseChecksumValidation.WHEN_REQUIRED)
+                    .serviceConfiguration(s3 -> s3.chunkedEncodingEnabled(false))
+                    .overrideConfiguration(config ->
+                            config.retryStrategy(retries).apiCallAttemptTimeout(ATTEMPT_TIMEOUT))
+                    .build();
+        } catch (SdkException
+                | IllegalArgumentException
+                | IllegalStateException
+                | NullPointerException e) { // the SDK's report of an endpoint without a scheme
+            throw new RequestRejectedException(
+                    "the S3 settings are invalid; check AWS_ENDPOINT_URL, which must start with http:// or https://, and the other AWS_ variables: "
+                            + e.getMessage(),
+                    e);
+        }
+    }
+
+    private static S3ClientBuilder builder() {
+        return S3Client.builder().httpClientBuilder(UrlConnectionHttpClient.builder());
+    }
+
+    /** Only a finished client reveals the endpoint that the variables and the profile select. */
+    private static boolean hasCustomEndpoint() {
+        try (S3Client probe =
+                builder()
+                        .region(Region.US_EAST_1)
+                        .credentialsProvider(AnonymousCredentialsProvider.create())
+                        .build()) {
+            return probe.serviceClientConfiguration().endpointOverride().isPresent();
+        }
+    }
+
+    private static Region region(boolean customEndpoint) {
+        if (customEndpoint) {
+            return new AwsRegionProviderChain(
+                            new SystemSettingsRegionProvider(),
+                            new AwsProfileRegionProvider(),
+                            () -> Region.US_EAST_1)
+                    .getRegion();
+        }
+        try {
+            return new DefaultAwsRegionProviderChain().getRegion();
+        } catch (SdkException e) {
+            throw new RequestRejectedException(
+                    "no S3 region is configured; set AWS_REGION, or AWS_ENDPOINT_URL for a server other than Amazon S3",
+                    e);
+        }
+    }
+
+    private static DefaultCredentialsProvider credentials() {
+        DefaultCredentialsProvider provider = DefaultCredentialsProvider.builder().build();
+        try {
+            provider.resolveCredentials();
+            return provider;
+        } catch (SdkException e) {
+            provider.close();
+            // The SDK's message has a sentence for each source, and is needed only for a role.
+            boolean assumesRole = SdkSystemSetting.AWS_ROLE_ARN.getStringValue().isPresent();
+            throw new AccessDeniedException(
+                    AccessDeniedException.Reason.UNAUTHENTICATED,
+                    "found no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
+                            + (assumesRole ? ": " + e.getMessage() : ""),
+                    e);
+        }
+    }
+}
