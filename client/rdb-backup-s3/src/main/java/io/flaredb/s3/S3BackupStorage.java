@@ -69,7 +69,8 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
     }
 
     /**
-     * Returns a location that uses the application's client, and never closes it.
+     * Returns a location that uses the application's client, and never closes it. For a server
+     * other than Amazon S3, set the client's request checksum calculation to {@code WHEN_REQUIRED}.
      *
      * @throws io.flaredb.client.InvalidRequestException if the URL is malformed
      */
@@ -136,19 +137,23 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
         }
     }
 
+    /**
+     * Sends no condition. A server may reject a failed condition by closing the connection during a
+     * large upload, and a retry could not tell that from a network error.
+     */
     @Override
-    public void write(String name, byte[] content) throws IOException {
+    public void write(String name, byte[] content) {
         try {
-            client.putObject(
-                    request ->
-                            request.bucket(prefix.bucket())
-                                    .key(prefix.key(name))
-                                    .ifNoneMatch("*")
-                                    .contentMD5(Md5Utils.md5AsBase64(content)),
-                    RequestBody.fromContentProvider( // fromBytes would copy the array
-                            () -> new ByteArrayInputStream(content),
-                            content.length,
-                            "application/octet-stream"));
+            put(name, content, null);
+        } catch (SdkException e) {
+            throw failure("write " + urlOf(name), e);
+        }
+    }
+
+    @Override
+    public void create(String name, byte[] content) throws IOException {
+        try {
+            put(name, content, "*");
         } catch (SdkException e) {
             if (!(e instanceof S3Exception rejected && rejected.statusCode() == 412)) {
                 throw failure("write " + urlOf(name), e);
@@ -160,6 +165,19 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
                 }
             }
         }
+    }
+
+    private void put(String name, byte[] content, @Nullable String ifNoneMatch) {
+        client.putObject(
+                request ->
+                        request.bucket(prefix.bucket())
+                                .key(prefix.key(name))
+                                .ifNoneMatch(ifNoneMatch)
+                                .contentMD5(Md5Utils.md5AsBase64(content)),
+                RequestBody.fromContentProvider( // fromBytes would copy the array
+                        () -> new ByteArrayInputStream(content),
+                        content.length,
+                        "application/octet-stream"));
     }
 
     @Override

@@ -29,7 +29,8 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "backup",
         description = "Create, verify and restore backups.",
-        footer = "%nFor s3:// URLs, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, or AWS_PROFILE. AWS_ENDPOINT_URL selects a server other than Amazon S3.",
+        footer =
+                "%nFor s3:// URLs, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, or AWS_PROFILE. AWS_ENDPOINT_URL selects a server other than Amazon S3.",
         synopsisSubcommandLabel = "COMMAND",
         subcommands = {
             BackupCommand.Create.class,
@@ -99,7 +100,8 @@ public final class BackupCommand extends CommandGroup {
                 names = "--base",
                 paramLabel = "OLDER",
                 converter = BackupLocation.Converter.class,
-                description = "Store only the changes since this backup. Both must be directories, or be in the same bucket. A restore needs both.")
+                description =
+                        "Store only the changes since this backup. Both must be directories, or be in the same bucket. A restore needs both.")
         private @Nullable BackupLocation base;
 
         @Option(
@@ -113,7 +115,9 @@ public final class BackupCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             BackupOptions full = BackupOptions.DEFAULT.withRateLimit(rateLimit);
             BackupInfo info =
-                    base == null ? create(db, full) : base.use(older -> create(db, full.withBase(older)));
+                    base == null
+                            ? create(db, full)
+                            : base.use(older -> create(db, full.withBase(older)));
             if (output.isJson()) {
                 output.json(new BackupJson(info));
             } else {
@@ -128,7 +132,9 @@ public final class BackupCommand extends CommandGroup {
         private BackupInfo create(FlareDb db, BackupOptions settings) {
             return StageProgressBar.run(
                     options.environment(),
-                    progress -> location.use(storage -> db.backups().create(storage, settings.withProgress(progress))));
+                    progress ->
+                            location.use(storage ->
+                                    db.backups().create(storage, settings.withProgress(progress))));
         }
     }
 
@@ -159,7 +165,11 @@ public final class BackupCommand extends CommandGroup {
                     StageProgressBar.run(
                             options.environment(),
                             progress ->
-                                    location.use(storage -> db.backups().restore(storage, settings.withProgress(progress))));
+                                    location.use(storage ->
+                                            db.backups()
+                                                    .restore(
+                                                            storage,
+                                                            settings.withProgress(progress))));
             if (result.replicas() < result.backup().replicas()) {
                 output.diagnostic(
                         "the original cluster had %1$d replicas per region, but this one has %2$d; add stores and run 'flaredb config set replicas %1$d'"
@@ -201,7 +211,8 @@ public final class BackupCommand extends CommandGroup {
             Output output = options.output();
             BackupInfo info =
                     StageProgressBar.run(
-                            options.environment(), progress -> location.use(storage -> read(storage, progress)));
+                            options.environment(),
+                            progress -> location.use(storage -> read(storage, progress)));
             if (output.isJson()) {
                 output.json(new BackupJson(info));
             } else {

@@ -45,7 +45,12 @@ public interface BackupStorage {
      * @throws java.nio.file.FileAlreadyExistsException if the file exists
      * @throws io.flaredb.client.UnavailableException if the file may or may not have been created
      */
-    void write(String name, byte[] content) throws IOException;
+    void create(String name, byte[] content) throws IOException;
+
+    /** Like {@link #create}, for a name that no other writer uses. It need not check for a file. */
+    default void write(String name, byte[] content) throws IOException {
+        create(name, content);
+    }
 
     /** Deletes a file if it exists. */
     void delete(String name) throws IOException;

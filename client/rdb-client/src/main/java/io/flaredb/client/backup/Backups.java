@@ -25,7 +25,8 @@ public interface Backups {
 
     /**
      * Creates a backup while the cluster serves. It is durable on return. After an exception, its
-     * files have been deleted if the storage allows it. It writes to the storage before it reads any key.
+     * files have been deleted if the storage allows it. It writes to the storage before it reads
+     * any key.
      *
      * <p>The cluster then records the time for its metrics. A failure of that step is only logged.
      *
@@ -35,7 +36,8 @@ public interface Backups {
      * @throws io.flaredb.client.CorruptionException if the base fails {@link BackupFiles#verify}
      * @throws io.flaredb.client.UnavailableException if a region is unavailable, or the snapshot is
      *     lost. A snapshot lasts at most 24 hours.
-     * @throws io.flaredb.client.OutcomeUnknownException if the storage did not confirm the last write; verify the backup
+     * @throws io.flaredb.client.OutcomeUnknownException if the storage did not confirm the last
+     *     write; verify the backup
      */
     BackupInfo create(BackupStorage storage, BackupOptions options);
 

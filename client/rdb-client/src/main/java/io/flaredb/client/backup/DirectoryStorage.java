@@ -52,7 +52,7 @@ final class DirectoryStorage implements BackupStorage {
 
     /** The temporary file also excludes other writers of the name until the rename. */
     @Override
-    public void write(String name, byte[] content) throws IOException {
+    public void create(String name, byte[] content) throws IOException {
         createDirectories(directory.toAbsolutePath());
         Path file = directory.resolve(name + ".tmp");
         FileChannel channel =
@@ -85,7 +85,7 @@ final class DirectoryStorage implements BackupStorage {
         }
     }
 
-    /** The last file takes the directories with it that {@link #write} has created. */
+    /** Also deletes the directories that {@link #create} has added, once they are empty. */
     @Override
     public void delete(String name) throws IOException {
         Files.deleteIfExists(directory.resolve(name));

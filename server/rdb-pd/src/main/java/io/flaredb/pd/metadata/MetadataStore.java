@@ -142,7 +142,9 @@ public final class MetadataStore implements HighWaterMarkStore {
         return lastBackupMillis;
     }
 
-    /** Commits the time of a backup. It may decrease, so that a wrong clock has no lasting effect. */
+    /**
+     * Commits the time of a backup. It may decrease, so that a wrong clock has no lasting effect.
+     */
     public void persistLastBackup(long millis) {
         writeLock.lock();
         try {

@@ -162,9 +162,9 @@ class S3BackupIT {
     @Test
     void onlyOneWriterCanCreateAFile() throws IOException {
         BackupStorage storage = storage("s3://backups/contended");
-        storage.write("STARTED", new byte[] {1});
+        storage.create("STARTED", new byte[] {1});
 
-        assertThatThrownBy(() -> storage.write("STARTED", new byte[] {2}))
+        assertThatThrownBy(() -> storage.create("STARTED", new byte[] {2}))
                 .isInstanceOf(FileAlreadyExistsException.class);
     }
 

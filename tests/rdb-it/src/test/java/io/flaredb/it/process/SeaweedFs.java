@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
+import software.amazon.awssdk.core.checksums.RequestChecksumCalculation;
 import software.amazon.awssdk.core.sync.RequestBody;
 import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.services.s3.S3Client;
@@ -59,6 +60,7 @@ public final class SeaweedFs implements AutoCloseable {
                 S3Client.builder()
                         .endpointOverride(URI.create(endpoint()))
                         .forcePathStyle(true)
+                        .requestChecksumCalculation(RequestChecksumCalculation.WHEN_REQUIRED)
                         .region(Region.US_EAST_1)
                         .credentialsProvider(
                                 () -> AwsBasicCredentials.create("admin", "admin-secret"))

@@ -42,7 +42,10 @@ public record BackupChain(List<StoredBackup> backups) {
         long id = backup.manifest().getBaseId();
         String needs =
                 "backup %s needs its base %s in %s"
-                        .formatted(backup.storage().location(), StoredBackup.formatId(id), storage.location());
+                        .formatted(
+                                backup.storage().location(),
+                                StoredBackup.formatId(id),
+                                storage.location());
         try {
             if (StoredBackup.isEmpty(storage)) {
                 throw new CorruptionException(

@@ -120,8 +120,7 @@ public final class BackupClient implements Backups {
 
     @Override
     public RestoreResult restore(BackupStorage storage, RestoreOptions options) {
-        return new RestoreAttempt(
-                        cluster, BackupChain.verify(storage, options.progress()), options)
+        return new RestoreAttempt(cluster, BackupChain.verify(storage, options.progress()), options)
                 .run();
     }
 }

@@ -61,7 +61,7 @@ final class BackupWriter implements AutoCloseable {
             if (!StoredBackup.isEmpty(storage)) {
                 throw notEmpty();
             }
-            storage.write(
+            storage.create(
                     CLAIM, (StoredBackup.formatId(id) + "\n").getBytes(StandardCharsets.US_ASCII));
         } catch (FileAlreadyExistsException | NotDirectoryException e) {
             throw notEmpty();
@@ -114,7 +114,7 @@ final class BackupWriter implements AutoCloseable {
                 new StoredBackup(storage, description.setId(id).addAllFiles(files).build());
         backup.checkSizes(); // a cleanup job may have deleted files of the incomplete backup
         try {
-            storage.write(StoredBackup.MANIFEST, ManifestCodec.encode(backup.manifest()));
+            storage.create(StoredBackup.MANIFEST, ManifestCodec.encode(backup.manifest()));
         } catch (FileAlreadyExistsException e) {
             throw notEmpty();
         } catch (UnavailableException e) {

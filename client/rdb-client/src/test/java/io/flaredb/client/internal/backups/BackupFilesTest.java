@@ -73,7 +73,11 @@ class BackupFilesTest {
         write("full", null, entries("a"));
         write("next", "full", entries("b"));
         for (String name :
-                List.of("full/MANIFEST", "full/0000000000000001-000001.gz", "next/MANIFEST", "next/0000000000000002-000002.gz")) {
+                List.of(
+                        "full/MANIFEST",
+                        "full/0000000000000001-000001.gz",
+                        "next/MANIFEST",
+                        "next/0000000000000002-000002.gz")) {
             Path file = root.resolve(name);
             byte[] intact = Files.readAllBytes(file);
             switch (damage) {

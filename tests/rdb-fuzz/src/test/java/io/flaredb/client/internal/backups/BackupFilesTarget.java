@@ -102,7 +102,10 @@ public final class BackupFilesTarget implements FuzzTarget {
         }
         write("base", BackupManifest.newBuilder().setId(1), fields.get(2));
         try {
-            read(BackupChain.verify(BackupStorage.directory(directory.resolve("next")), BackupProgress.NONE));
+            read(
+                    BackupChain.verify(
+                            BackupStorage.directory(directory.resolve("next")),
+                            BackupProgress.NONE));
         } catch (CorruptionException | RequestRejectedException | UncheckedIOException e) {
             // These are documented. The path of a base can name something that is not readable.
         }
