@@ -36,6 +36,7 @@
     <module>cli/rdb-cli</module>
     <module>cli/rdb-cert</module>
     <module>cli/rdb-bench</module>
+    <module>integrations/flaredb-bom</module>
     <module>integrations/flaredb-junit</module>
     <module>integrations/flaredb-spring-boot-starter</module>
     <module>examples/java</module>
@@ -68,7 +69,9 @@
     <!-- No module imports Spring Boot's BOM. Maven would download it, and every BOM that it imports,
          even to build only rdb-cli. -->
     <spring-boot.version>4.2.0</spring-boot.version>
+    <spring.version>7.1.0</spring.version>
     <spring-integration.version>7.2.0</spring-integration.version>
+    <rocksdb.version>11.8.1</rocksdb.version>
     <surefire.version>3.5.6</surefire.version>
 
     <!-- Additional Error Prone flags; modules may override this property. -->
@@ -87,6 +90,9 @@
 
     <!-- Skips the shell scripts that prepare the build for bin/flaredb. -->
     <flaredb.launcher.skip>false</flaredb.launcher.skip>
+
+    <!-- Only the modules that applications depend on are released as Maven artifacts. -->
+    <maven.deploy.skip>false</maven.deploy.skip>
 
     <!-- Only -Pdist and -Pfull build the release archive. -->
     <flaredb.dist.skip>true</flaredb.dist.skip>
@@ -263,7 +269,7 @@
       <dependency>
         <groupId>org.rocksdb</groupId>
         <artifactId>rocksdbjni</artifactId>
-        <version>11.8.1</version>
+        <version>${rocksdb.version}</version>
       </dependency>
       <!-- SOFAJRaft and its dependencies; see rdb-jraft. -->
       <dependency>
@@ -770,7 +776,7 @@
       </build>
     </profile>
     <profile>
-      <!-- The tier of .ci/run: adds static analysis, the tests with the tag "ci", and tools/compare. -->
+      <!-- The tier of .ci/run: adds static analysis, the tests with the tag "ci", and two modules. -->
       <id>ci</id>
       <properties>
         <flaredb.it.excludedTags>full</flaredb.it.excludedTags>
@@ -779,6 +785,7 @@
       </properties>
       <modules>
         <module>tools/compare</module>
+        <module>tests/boot3-application</module>
       </modules>
     </profile>
     <profile>
@@ -805,6 +812,46 @@
       </properties>
     </profile>
     <profile>
+      <!-- The additional artifacts of scripts/release.sh. -->
+      <id>release</id>
+      <properties>
+        <maven.source.skip>${maven.deploy.skip}</maven.source.skip>
+        <maven.javadoc.skip>${maven.deploy.skip}</maven.javadoc.skip>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.4.0</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar-no-fork</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar</goal>
+                </goals>
+                <configuration>
+                  <sourceFileIncludes combine.self="override" />
+                  <doclint>none</doclint>
+                  <detectOfflineLinks>false</detectOfflineLinks>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- The comparison with other systems (scripts/bench-compare.sh). It is not in the default
            build because it downloads those systems and their clients. -->
       <id>compare</id>
@@ -826,6 +873,7 @@
       <modules>
         <module>tools/compare</module>
         <module>tools/compare-rheakv</module>
+        <module>tests/boot3-application</module>
       </modules>
     </profile>
     <profile>

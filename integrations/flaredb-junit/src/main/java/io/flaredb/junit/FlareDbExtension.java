@@ -1,7 +1,9 @@
 package io.flaredb.junit;
 
 import io.flaredb.client.FlareDb;
+import java.util.Arrays;
 import java.util.Optional;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
 import org.junit.jupiter.api.extension.ParameterContext;
@@ -13,6 +15,9 @@ import org.junit.platform.commons.support.AnnotationSupport;
 final class FlareDbExtension implements ParameterResolver {
     static final Namespace NAMESPACE = Namespace.create(FlareDbExtension.class);
 
+    private static final String SPRING_EXTENSION =
+            "org.springframework.test.context.junit.jupiter.SpringExtension";
+
     @Override
     public ExtensionContextScope getTestInstantiationExtensionContextScope(ExtensionContext root) {
         return ExtensionContextScope.TEST_METHOD; // a constructor gets the store of its test
@@ -20,10 +25,12 @@ final class FlareDbExtension implements ParameterResolver {
 
     @Override
     public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
-        return parameter.getParameter().getType() == FlareDb.class;
+        return parameter.getParameter().getType() == FlareDb.class
+                && !(isSpringTest(context) && SpringParameters.isAutowired(parameter, context));
     }
 
     @Override
+    @SuppressWarnings("deprecation") // JUnit 5 has no computeIfAbsent
     public FlareDb resolveParameter(ParameterContext parameter, ExtensionContext context) {
         Optional<ExtensionContext> sharing = sharingClass(context);
         if (sharing.isEmpty() && context.getTestMethod().isEmpty()) {
@@ -32,12 +39,24 @@ final class FlareDbExtension implements ParameterResolver {
                             + " runs outside a test, but each test has its own store;"
                             + " use @WithFlareDb(perClass = true) to share one");
         }
+        if (isSpringTest(context)) {
+            return SpringParameters.bean(context);
+        }
         ExtensionContext owner = sharing.orElse(context);
         // A lookup also searches the parent contexts, so the key must identify the owner.
         return owner.getStore(NAMESPACE)
-                .computeIfAbsent(
+                .getOrComputeIfAbsent(
                         owner.getUniqueId(), unused -> TemporaryStore.open(), TemporaryStore.class)
                 .db();
+    }
+
+    /** Compares names, because Spring may not be on the class path. */
+    private static boolean isSpringTest(ExtensionContext context) {
+        return AnnotationSupport.findRepeatableAnnotations(context.getTestClass(), ExtendWith.class)
+                        .stream()
+                        .flatMap(annotation -> Arrays.stream(annotation.value()))
+                        .anyMatch(extension -> extension.getName().equals(SPRING_EXTENSION))
+                || context.getParent().filter(FlareDbExtension::isSpringTest).isPresent();
     }
 
     /** Returns the innermost annotated class if its tests share a store. */

@@ -16,6 +16,10 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * and {@code AfterEach} methods. The store is opened on first injection. It is closed and deleted
  * after the test, even if the test fails. Tests may run in parallel.
  *
+ * <p>In a Spring test, the store also replaces the {@link FlareDb} bean, whatever the properties or
+ * the application's own configuration say. The application context is closed with the store, so the
+ * tests of one class must not run in parallel.
+ *
  * <p>The annotation also applies to subclasses and nested classes, unless they have their own.
  */
 @Documented

@@ -1,0 +1,105 @@
+package io.flaredb.junit;
+
+import io.flaredb.client.FlareDb;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.junit.platform.commons.support.AnnotationSupport;
+import org.junit.platform.commons.support.ModifierSupport;
+import org.springframework.beans.factory.BeanFactoryUtils;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
+import org.springframework.beans.factory.support.DefaultListableBeanFactory;
+import org.springframework.beans.factory.support.RootBeanDefinition;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.core.Ordered;
+import org.springframework.test.annotation.DirtiesContext.HierarchyMode;
+import org.springframework.test.context.ContextConfigurationAttributes;
+import org.springframework.test.context.ContextCustomizer;
+import org.springframework.test.context.ContextCustomizerFactory;
+import org.springframework.test.context.MergedContextConfiguration;
+import org.springframework.test.context.TestContext;
+import org.springframework.test.context.TestExecutionListener;
+import org.springframework.test.context.support.DependencyInjectionTestExecutionListener;
+
+/**
+ * Implements {@link WithFlareDb} in Spring's test framework, which finds this class in {@code
+ * spring.factories}.
+ *
+ * <p>Beans keep objects that belong to one store, such as locks and watches. The application
+ * context therefore owns the store, and a test that needs a new store gets a new context.
+ */
+final class SpringStores implements ContextCustomizerFactory, TestExecutionListener, Ordered {
+    /** The order of Spring's own listener for {@code DirtiesContext}. */
+    private static final int ORDER = 3_000;
+
+    @Override
+    public @Nullable ContextCustomizer createContextCustomizer(
+            Class<?> testClass, List<ContextConfigurationAttributes> attributes) {
+        return findOwner(testClass);
+    }
+
+    @Override
+    public void afterTestMethod(TestContext test) {
+        Owner owner = findOwner(test.getTestClass());
+        if (owner != null && !owner.perClass()) {
+            closeContext(test);
+        }
+    }
+
+    @Override
+    public void afterTestClass(TestContext test) {
+        Owner owner = findOwner(test.getTestClass());
+        if (owner != null && owner.type() == test.getTestClass()) {
+            closeContext(test);
+        }
+    }
+
+    @Override
+    public int getOrder() {
+        return ORDER;
+    }
+
+    private static void closeContext(TestContext test) {
+        test.markApplicationContextDirty(HierarchyMode.EXHAUSTIVE);
+        test.setAttribute(
+                DependencyInjectionTestExecutionListener.REINJECT_DEPENDENCIES_ATTRIBUTE, true);
+    }
+
+    private static @Nullable Owner findOwner(Class<?> type) {
+        WithFlareDb annotation =
+                AnnotationSupport.findAnnotation(type, WithFlareDb.class).orElse(null);
+        if (annotation != null) {
+            return new Owner(type, annotation.perClass());
+        }
+        Class<?> outer = type.getEnclosingClass();
+        return outer == null || ModifierSupport.isStatic(type) ? null : findOwner(outer);
+    }
+
+    /** The annotated class. It is part of the cache key, so no other class gets its contexts. */
+    private record Owner(Class<?> type, boolean perClass) implements ContextCustomizer {
+        @Override
+        public void customizeContext(
+                ConfigurableApplicationContext context, MergedContextConfiguration configuration) {
+            context.addBeanFactoryPostProcessor(SpringStores::replaceBeans);
+        }
+    }
+
+    /** Runs after all beans are defined, so it also replaces the application's own clients. */
+    private static void replaceBeans(ConfigurableListableBeanFactory factory) {
+        var beans = (DefaultListableBeanFactory) factory;
+        if (BeanFactoryUtils.beanNamesForTypeIncludingAncestors(beans, FlareDb.class, true, false)
+                        .length
+                == 0) {
+            beans.registerBeanDefinition("flareDb", new RootBeanDefinition(FlareDb.class));
+        }
+        for (String name : beans.getBeanNamesForType(FlareDb.class, true, false)) {
+            // The supplier takes precedence over the factory method, which keeps its qualifiers.
+            ((AbstractBeanDefinition) beans.getBeanDefinition(name))
+                    .setInstanceSupplier(() -> {
+                        TemporaryStore store = TemporaryStore.open();
+                        beans.registerDisposableBean(store.directory().toString(), store::close);
+                        return store.db();
+                    });
+        }
+    }
+}
