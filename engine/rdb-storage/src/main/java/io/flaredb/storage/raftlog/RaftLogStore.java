@@ -12,6 +12,7 @@ import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.datadir.GroupSync;
 import io.flaredb.storage.datadir.SlowSyncLog;
+import io.flaredb.storage.rocks.NativeLibrary;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.WriteStallRetry;
 import java.nio.file.Files;
@@ -64,7 +65,7 @@ public final class RaftLogStore implements AutoCloseable {
     private static final long RECLAIM_INTERVAL_MILLIS = 1_000;
 
     static {
-        RocksDB.loadLibrary();
+        NativeLibrary.load();
     }
 
     private final DataDirectory dataDirectory;

@@ -11,7 +11,6 @@ import org.rocksdb.CompressionType;
 import org.rocksdb.DBOptions;
 import org.rocksdb.IndexType;
 import org.rocksdb.LRUCache;
-import org.rocksdb.RocksDB;
 import org.rocksdb.WALRecoveryMode;
 
 /**
@@ -90,7 +89,7 @@ public final class RocksOptionsFactory implements AutoCloseable {
     private static final int JOBS_PER_DISK = 16;
 
     static {
-        RocksDB.loadLibrary();
+        NativeLibrary.load();
     }
 
     private final Cache blockCache;
@@ -176,13 +175,15 @@ public final class RocksOptionsFactory implements AutoCloseable {
         // Drains insert sorted keys. Using the previous insert position as a hint, for any prefix,
         // saves a third of the time.
         withoutSetter.setProperty("memtable_insert_with_hint_prefix_extractor", "capped:0");
-        withoutSetter.setProperty(
-                "memtable_op_scan_flush_trigger", String.valueOf(SCAN_FLUSH_TRIGGER));
+        setIfKnown(
+                withoutSetter,
+                "memtable_op_scan_flush_trigger",
+                String.valueOf(SCAN_FLUSH_TRIGGER));
         withoutSetter.setProperty(
                 "memtable_max_range_deletions", String.valueOf(MAX_MEMTABLE_RANGE_TOMBSTONES));
         withoutSetter.setProperty("table_properties_collectors", COMPACT_ON_DELETION);
         // A compaction holds the index of its output in memory, so the file size must include it.
-        withoutSetter.setProperty("target_file_size_is_upper_bound", "true");
+        setIfKnown(withoutSetter, "target_file_size_is_upper_bound", "true");
         return ColumnFamilyOptions.getColumnFamilyOptionsFromProps(withoutSetter)
                 .setWriteBufferSize(options.writeBufferBytes())
                 .setMaxWriteBufferNumber(3) // 4 would enable write slowdowns
@@ -204,6 +205,18 @@ public final class RocksOptionsFactory implements AutoCloseable {
                                 .setFilterPolicy(bloomFilter)
                                 .setOptimizeFiltersForMemory(true)
                                 .setBlockSize(4 * KIB));
+    }
+
+    /** Sets a tuning option that the older RocksDB of an embedding application may lack. */
+    private static void setIfKnown(Properties options, String name, String value) {
+        Properties probe = new Properties();
+        probe.setProperty(name, value);
+        try (ColumnFamilyOptions parsed =
+                ColumnFamilyOptions.getColumnFamilyOptionsFromProps(probe)) {
+            if (parsed != null) {
+                options.setProperty(name, value);
+            }
+        }
     }
 
     @Override
