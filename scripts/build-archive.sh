@@ -57,11 +57,11 @@ for jar in "$stage"/lib/rocksdbjni-*.jar "$stage"/lib/grpc-netty-shaded-*.jar; d
     "$tools/jar" --create --no-manifest --file "$jar" -C "$contents" .
 done
 
-# jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI, and
-# the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
+# jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI, elliptic
+# curves for TLS on Java 21, and the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
 modules=$("$tools/jdeps" --print-module-deps --ignore-missing-deps --multi-release "$java_version" \
     --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"
-modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
+modules+=,jdk.naming.dns,jdk.crypto.ec,jdk.jcmd,jdk.jfr,jdk.management.agent
 "$tools/jlink" --add-modules "$modules" --strip-java-debug-attributes --no-header-files --no-man-pages \
     --output "$stage/runtime"
 

@@ -1,8 +1,11 @@
 package io.flaredb.s3;
 
 import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
+import java.net.URI;
 import java.time.Duration;
+import java.util.Optional;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
 import software.amazon.awssdk.awscore.retry.AwsRetryStrategy;
@@ -51,10 +54,9 @@ final class S3ClientFactory {
                     .overrideConfiguration(config ->
                             config.retryStrategy(retries).apiCallAttemptTimeout(ATTEMPT_TIMEOUT))
                     .build();
-        } catch (SdkException
-                | IllegalArgumentException
-                | IllegalStateException
-                | NullPointerException e) { // the SDK's report of an endpoint without a scheme
+        } catch (FlareDbException e) {
+            throw e;
+        } catch (RuntimeException e) { // the SDK has no common type for invalid settings
             throw new RequestRejectedException(
                     "the S3 settings are invalid; check AWS_ENDPOINT_URL, which must start with http:// or https://, and the other AWS_ variables: "
                             + e.getMessage(),
@@ -73,7 +75,11 @@ final class S3ClientFactory {
                         .region(Region.US_EAST_1)
                         .credentialsProvider(AnonymousCredentialsProvider.create())
                         .build()) {
-            return probe.serviceClientConfiguration().endpointOverride().isPresent();
+            Optional<URI> endpoint = probe.serviceClientConfiguration().endpointOverride();
+            if (endpoint.isPresent() && endpoint.get().getAuthority() == null) {
+                throw new IllegalArgumentException("the endpoint is " + endpoint.get());
+            }
+            return endpoint.isPresent();
         }
     }
 
