@@ -78,6 +78,7 @@ final class AttachmentCleaner {
     /** The ended leases that the next round deletes. Guarded by this. */
     private final Map<Bytes, CompletableFuture<Void>> queued = new HashMap<>();
 
+    private @Nullable Thread waiter; // guarded by this
     private boolean running; // guarded by this
     private boolean closed; // guarded by this
 
@@ -142,7 +143,7 @@ final class AttachmentCleaner {
         if (!index.contains(leaseId)) {
             return deletionInFlight(leaseId);
         }
-        notifyAll();
+        LockSupport.unpark(waiter);
         return queued.computeIfAbsent(leaseId, unused -> new CompletableFuture<>());
     }
 
@@ -182,7 +183,7 @@ final class AttachmentCleaner {
             index.clear();
             waiting = List.copyOf(queued.values());
             queued.clear();
-            notifyAll();
+            LockSupport.unpark(waiter);
         }
         loaded.completeExceptionally(tenure.endedError());
         waiting.forEach(each -> each.completeExceptionally(tenure.endedError()));
@@ -213,15 +214,17 @@ final class AttachmentCleaner {
         return running;
     }
 
-    private synchronized void awaitNextTick() {
+    /** Parks outside the monitor. On Java 21, {@code wait} would hold one carrier per region. */
+    private void awaitNextTick() {
         long endMillis = nowMillis() + TICK_MILLIS;
-        try {
-            while (!closed && queued.isEmpty() && !index.isEmpty() && nowMillis() < endMillis) {
-                wait(Math.max(1, endMillis - nowMillis()));
-            }
-        } catch (InterruptedException e) {
-            throw new IllegalStateException("the cleanup thread was interrupted", e);
+        while (isIdle() && nowMillis() < endMillis) {
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(endMillis - nowMillis()));
         }
+    }
+
+    private synchronized boolean isIdle() {
+        waiter = Thread.currentThread();
+        return !closed && queued.isEmpty() && !index.isEmpty();
     }
 
     private void load() {
