@@ -841,7 +841,9 @@
                   <goal>jar</goal>
                 </goals>
                 <configuration>
-                  <sourceFileIncludes combine.self="override" />
+                  <sourceFileIncludes combine.self="override">
+                    <include>io/**/*.java</include>
+                  </sourceFileIncludes>
                   <doclint>none</doclint>
                   <detectOfflineLinks>false</detectOfflineLinks>
                 </configuration>

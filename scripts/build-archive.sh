@@ -35,7 +35,7 @@ work=$PWD/target/dist
 stage=$work/$name
 rm -rf "$work" target/flaredb-*.tar.gz target/flaredb-*.tar.gz.sha256
 mkdir -p "$stage/lib/logging"
-cp -R bin deploy docs README.md CHANGELOG.md SECURITY.md LICENSE NOTICE \
+cp -R bin deploy docs README.md CHANGELOG.md SECURITY.md LICENSE NOTICE licenses \
     "$built/flaredb.jar" "$built/native" "$stage"
 # The documents link to the examples' sources.
 find examples \( -name target -o -name node_modules \) -prune -o -type f -exec cp --parents -t "$stage" {} +

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -40,3 +41,43 @@ jobs:
           path: |
             **/target/test-output
             **/target/*-reports
+
+  java-21:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 21
+          cache: maven
+      - run: mvn -B verify
+
+  # The client and the embedded store. Servers are supported only on Linux.
+  libraries:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, windows-2025]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: Allow long paths
+        run: git config --global core.longpaths true
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 21
+          cache: maven
+      - run: >-
+          mvn -B package -am -pl :flaredb-spring-boot-starter -Dsurefire.failIfNoSpecifiedTests=false
+          -Dtest='io/flaredb/client/**/*Test,io/flaredb/embedded/**/*Test,io/flaredb/junit/*Test,io/flaredb/spring/*Test,!**/*$*'

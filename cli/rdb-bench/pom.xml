@@ -13,6 +13,7 @@
 
   <properties>
     <flaredb.module.name>io.flaredb.bench</flaredb.module.name>
+    <maven.deploy.skip>true</maven.deploy.skip>
   </properties>
 
   <dependencies>

@@ -13,6 +13,7 @@
 
   <properties>
     <flaredb.module.name>io.flaredb.cli</flaredb.module.name>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <!-- The RocksDB native library for the build machine, set by the profiles below. On other
          platforms it stays "none", and RocksDB extracts the library at every start. -->
     <rocksdb.native.file>none</rocksdb.native.file>
@@ -249,6 +250,46 @@
   </build>
 
   <profiles>
+    <profile>
+      <!-- Writes the archive's software bill of materials (SBOM) to target/bom.json. -->
+      <id>release</id>
+      <dependencies>
+        <dependency>
+          <!-- Only for the SBOM: rdb-jraft contains a copy of it. -->
+          <groupId>com.alipay.sofa</groupId>
+          <artifactId>jraft-core</artifactId>
+          <scope>provided</scope>
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+      </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.cyclonedx</groupId>
+            <artifactId>cyclonedx-maven-plugin</artifactId>
+            <version>2.9.3</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>makeBom</goal>
+                </goals>
+                <phase>package</phase>
+                <configuration>
+                  <projectType>application</projectType>
+                  <outputFormat>json</outputFormat>
+                  <skipNotDeployed>false</skipNotDeployed>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
     <profile>
       <id>linux-x86_64</id>
       <activation>

@@ -13,6 +13,7 @@
 
   <properties>
     <flaredb.module.name>io.flaredb.node</flaredb.module.name>
+    <maven.deploy.skip>true</maven.deploy.skip>
   </properties>
 
   <dependencies>

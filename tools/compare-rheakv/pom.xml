@@ -13,6 +13,7 @@
 
   <properties>
     <flaredb.module.name>io.flaredb.compare.rheakv</flaredb.module.name>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <rheakv.version>1.3.14</rheakv.version>
   </properties>
 

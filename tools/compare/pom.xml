@@ -13,6 +13,7 @@
 
   <properties>
     <flaredb.module.name>io.flaredb.compare</flaredb.module.name>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <zookeeper.version>3.9.5</zookeeper.version>
     <lettuce.version>6.8.1.RELEASE</lettuce.version>
     <!-- Picocli sets these fields. -->
