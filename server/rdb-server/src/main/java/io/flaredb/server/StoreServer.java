@@ -385,6 +385,7 @@ public final class StoreServer implements AutoCloseable {
                                             node.recoverer(),
                                             node.banDetector()),
                                     address()));
+                    node.requireRuntime().heartbeatTask().reportProcessUsage();
                     node.start();
                     node.detectStalls(loops);
                     server.setHealthCondition(

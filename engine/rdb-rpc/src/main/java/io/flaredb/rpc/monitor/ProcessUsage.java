@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
+import java.lang.management.MemoryUsage;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -52,13 +53,13 @@ public record ProcessUsage(
                 cpuAtPeriodStart = cpu;
                 periodStartMillis = uptimeMillis;
             }
-            Runtime runtime = Runtime.getRuntime();
+            MemoryUsage heap = ManagementFactory.getMemoryMXBean().getHeapMemoryUsage();
             return new ProcessUsage(
                     Duration.ofMillis(uptimeMillis),
                     cpuUsedCores,
-                    runtime.availableProcessors(),
-                    Math.max(0, runtime.totalMemory() - runtime.freeMemory()),
-                    runtime.maxMemory(),
+                    Runtime.getRuntime().availableProcessors(),
+                    heap.getUsed(),
+                    Math.max(heap.getMax(), heap.getCommitted()),
                     residentBytes());
         }
 

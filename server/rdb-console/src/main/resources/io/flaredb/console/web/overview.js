@@ -14,7 +14,8 @@ const ERRORS = [
   { label: "Failed", color: "failed", of: (sample) => sample.rates?.failedPerSecond },
   { label: "Rejected", color: "rejected", of: (sample) => sample.rates?.rejectedPerSecond },
 ];
-const ALL_RATES = [...THROUGHPUT, ...ERRORS];
+/** Dashes distinguish failures from writes, whose color is similar. */
+const ALL_RATES = [...THROUGHPUT, ...ERRORS.map((series) => ({ ...series, dashed: true }))];
 /** The verdict averages over this many samples, because rejections come in bursts. */
 const RECENT_SAMPLES = 5;
 /** A smaller share of errors does not change the verdict. */
@@ -153,7 +154,7 @@ export function Overview() {
     const current = Boolean(cluster?.pdAvailable) && !query.error;
     const local = () => html`
       <${LocalNode} node=${node} starting=${starting}>
-        <${Plot} label="Its requests per second" samples=${node.activity} series=${ALL_RATES} format=${compact} />
+        <${Plot} label="Local requests per second" samples=${node.activity} series=${ALL_RATES} format=${compact} />
       <//>`;
     const isKnown = current || cluster?.stores.length > 0;
     const unknown = html`<p class="notice">This console has no earlier state of the whole cluster.</p>`;

@@ -57,6 +57,7 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.Channel;
@@ -342,6 +343,35 @@ class EtcdAccessTest {
         reads.forEach(read -> read.cancel(true));
 
         await().atMost(Duration.ofSeconds(30)).until(() -> expensive.value() == 0);
+    }
+
+    @Test
+    void keyPageCountsNoKeysAndNeedsPermissionForItsRange() {
+        var bob = KVGrpc.newBlockingStub(connect(true, ca.client("bob").channelCredentials()));
+        List.of("1", "2", "3").forEach(name -> bob.put(put("app/page/" + name, "v").build()));
+        var client =
+                new KeySpaceClient(
+                        forwardingStore.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        RequestContext asBob = () -> CallerIdentity.user("bob");
+        var request = KeySpaceRequest.newBuilder();
+        var page =
+                request.getKeyPageBuilder()
+                        .setKey(copyFromUtf8("app/page/"))
+                        .setRangeEnd(copyFromUtf8("app/page0"))
+                        .setLimit(2);
+
+        var first = client.execute(request.build(), asBob).join().getRange();
+        assertThat(first.getKvsList())
+                .map(each -> each.getKey().toStringUtf8())
+                .containsExactly("app/page/1", "app/page/2");
+        assertThat(first.getCount()).isZero();
+
+        page.setRangeEnd(copyFromUtf8("z"));
+        assertThatThrownBy(client.execute(request.build(), asBob)::join)
+                .hasMessageContaining("permission denied");
+        page.setLimit(101);
+        assertThatThrownBy(client.execute(request.build(), asBob)::join)
+                .hasMessageContaining("limit is 101");
     }
 
     @Test

@@ -21,7 +21,6 @@ import io.flaredb.rpc.logging.LogBurstLimiter;
 import io.flaredb.rpc.logging.LogRateLimiter;
 import io.flaredb.rpc.monitor.ProcessUsage;
 import io.flaredb.rpc.monitor.ServerCondition;
-import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.change.ConfChangeCoordinator;
@@ -109,7 +108,6 @@ public final class HeartbeatTask implements Runnable {
     private final RegionRecoverer recoverer;
     private final BanDetector banDetector;
     private final TrafficMeter traffic;
-    private final ProcessUsage.@Nullable Sampler process;
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
     private final RegionSizeTracker sizes;
@@ -133,6 +131,7 @@ public final class HeartbeatTask implements Runnable {
     private volatile RegionSettings settings = RegionSettings.getDefaultInstance();
     private volatile boolean autoSplit;
     private volatile boolean catchingUp;
+    private volatile ProcessUsage.@Nullable Sampler process;
 
     /** The latest term in which this store led a region, and when that term was first observed. */
     private record Leadership(long term, long nanos) {}
@@ -195,11 +194,6 @@ public final class HeartbeatTask implements Runnable {
         this.recoverer = recoverer;
         this.banDetector = banDetector;
         this.traffic = traffic;
-        // An embedded store does not own its process, and a simulation must be deterministic.
-        this.process =
-                address.isEmpty() || !environment.scheduler().equals(TaskScheduler.SYSTEM)
-                        ? null
-                        : new ProcessUsage.Sampler();
         this.fullDiskHandler =
                 new FullDiskHandler(
                         environment.scheduler(),
@@ -254,6 +248,11 @@ public final class HeartbeatTask implements Runnable {
     /** Sets whether the heartbeats report that the replicas are catching up. Thread-safe. */
     public void setCatchingUp(boolean value) {
         catchingUp = value;
+    }
+
+    /** Adds the CPU and memory usage of this process to the heartbeats. Thread-safe. */
+    public void reportProcessUsage() {
+        process = new ProcessUsage.Sampler();
     }
 
     /** Reporting thousands of new regions takes a while. */
@@ -318,8 +317,9 @@ public final class HeartbeatTask implements Runnable {
         heartbeat.addAllChangedRegions(changed);
         traffic.report(counts).ifPresent(heartbeat::setTraffic);
         StoreStats.Builder reported = StoreStats.newBuilder();
-        if (process != null) {
-            reported.setProcess(statsOf(process.sample()));
+        ProcessUsage.Sampler sampler = process;
+        if (sampler != null) {
+            reported.setProcess(statsOf(sampler.sample()));
         }
         sendStoreHeartbeat(
                 heartbeat

@@ -50,7 +50,7 @@ class ConsoleTroubleIT {
     private static final String ETCD = "FLAREDB_ETCD_ADDR";
     private static final String REGIONS = "--initial-regions=app/m,secret/";
     private static final String CLUSTER_ERRORS = "[aria-label='Errors per second']";
-    private static final String NODE_REQUESTS = "[aria-label='Its requests per second']";
+    private static final String NODE_REQUESTS = "[aria-label='Local requests per second']";
     private static final String REPLICA_STATES = "[aria-label='Local replicas'] .badge";
     private static final String PEER_STATES = "[aria-label='Other nodes'] .badge";
 
