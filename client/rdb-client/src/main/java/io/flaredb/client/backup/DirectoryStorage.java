@@ -12,6 +12,7 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Deque;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedDeque;
@@ -35,6 +36,7 @@ final class DirectoryStorage implements BackupStorage {
     }
 
     @Override
+    @SuppressWarnings("StreamResourceLeak") // the caller closes it
     public Stream<Entry> list() throws IOException {
         return Files.notExists(directory)
                 ? Stream.empty()
@@ -90,7 +92,7 @@ final class DirectoryStorage implements BackupStorage {
     public void delete(String name) throws IOException {
         Files.deleteIfExists(directory.resolve(name));
         try {
-            for (Path created : createdDirectories) {
+            for (Path created : List.copyOf(createdDirectories)) {
                 Files.deleteIfExists(created);
                 createdDirectories.remove(created);
             }
