@@ -147,7 +147,7 @@ etcd_client() {
 }
 
 has_data() {
-    expect hello admin flaredb raw get greeting --endpoints "$release-client.$namespace.svc:2379"
+    expect hello admin flaredb raw get greeting --timeout 1m --endpoints "$release-client.$namespace.svc:2379"
     expect world etcd_client get greeting --print-value-only
 }
 
@@ -195,7 +195,7 @@ echo "$status"
 [[ $status = *zone=a* && $status = *zone=b* && $status = *zone=c* ]] || fail "the stores are not in three zones"
 
 step "write, and back up to a volume"
-admin flaredb raw put greeting hello
+admin flaredb raw put greeting hello --timeout 1m
 etcd_client put greeting world
 back_up first
 back_up second
