@@ -167,8 +167,9 @@ class Soak {
         }
         repeat("new client", 1_000, () -> {
             try (FlareDb client = FlareDb.connect(endpoints, options)) {
-                client.typed("cas/", Codec.STRING).watch(WatchOptions.DEFAULT, event -> {});
+                var watch = client.typed("cas/", Codec.STRING).watch(WatchOptions.DEFAULT, event -> {});
                 client.cas().increment(Bytes.utf8("clients"), 1);
+                watch.close();
             }
         });
     }

@@ -49,13 +49,7 @@ done
 
 # Remove the native libraries of all platforms from the jars. This platform's libraries are loaded
 # from native/, so FlareDB needs no writable or executable temporary directory for them.
-for jar in "$stage"/lib/rocksdbjni-*.jar "$stage"/lib/grpc-netty-shaded-*.jar; do
-    contents=$(mktemp -d -p "$work")
-    (cd "$contents" && "$tools/jar" --extract --file "$jar")
-    find "$contents" -name "*netty*_$netty_arch.so" -exec cp -t "$stage/native" {} +
-    find "$contents" \( -name '*.so' -o -name '*.jnilib' -o -name '*.dll' \) -delete
-    "$tools/jar" --create --no-manifest --file "$jar" -C "$contents" .
-done
+"$tools/java" scripts/RepackJars.java "$stage/native" "$netty_arch" "$stage"/lib/*.jar
 
 # jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI, elliptic
 # curves for TLS on Java 21, and the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
@@ -83,7 +77,7 @@ else (
 fi
 
 cd target
-tar --create --gzip --file "$work/archive" --directory "$work" --sort=name \
+tar --create --use-compress-program "gzip -9" --file "$work/archive" --directory "$work" --sort=name \
     --owner=0 --group=0 --numeric-owner --mode=u+w,go-w,a+rX "$name"
 mv "$work/archive" "$name.tar.gz"
 sha256sum "$name.tar.gz" >"$name.tar.gz.sha256"

@@ -5,6 +5,7 @@
 #
 #   scripts/soak.sh ARCHIVE REPORT_DIRECTORY [MINUTES]        default: 60 minutes
 #
+# The load needs most of 2 cores, so run nothing beside it.
 # Writes soak.png, samples.csv and the logs. Exits with 1 if an operation fails or a lock is lost.
 set -eu -o pipefail
 
@@ -23,6 +24,6 @@ mkdir -p "$work/flaredb" "$2"
 tar --extract --file "$1" --directory "$work/flaredb" --strip-components=1
 
 "$java_home/bin/java" -XX:+UseSerialGC -Xmx512m --enable-native-access=ALL-UNNAMED \
-    -Dsun.misc.unsafe.memory.access=allow -Djava.awt.headless=true -Djava.library.path="$work/flaredb/native" \
-    -cp "$work/flaredb/lib/*" "$scripts/Soak.java" "$work" "$2" "${3:-60}" &
+    -Dsun.misc.unsafe.memory.access=allow -Dslf4j.internal.verbosity=ERROR -Djava.awt.headless=true \
+    -Djava.library.path="$work/flaredb/native" -cp "$work/flaredb/lib/*" "$scripts/Soak.java" "$work" "$2" "${3:-60}" &
 wait $!

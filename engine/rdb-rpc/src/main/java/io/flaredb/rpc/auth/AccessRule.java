@@ -31,7 +31,7 @@ public enum AccessRule {
     AUTHENTICATED,
     /** Any node or existing user. The store's request handler then checks each command's keys. */
     KEYS,
-    /** A cluster administrator or a node. Every call is recorded in the audit log. */
+    /** A cluster administrator or a node. SECURITY.md says which calls are audited. */
     ADMIN,
     /** Only a node that acts for itself. */
     NODE;
