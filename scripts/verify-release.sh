@@ -20,7 +20,10 @@ find_java
 
 cd "$release"
 sha256sum --check SHA256SUMS
-find . -name '*.asc' -print0 | xargs -0 -r -n 1 gpg --batch --quiet --verify 2>/dev/null || fail "a signature is invalid"
+while read -r signature; do
+    gpg --batch --verify "$signature" "${signature%.asc}" 2>/dev/null ||
+        fail "$signature is invalid, or its key is not in the keyring"
+done < <(find . -name '*.asc')
 for pom in maven/io/flaredb/*/*/*.pom; do
     grep -q '<packaging>pom' "$pom" && continue
     for suffix in .jar -sources.jar -javadoc.jar; do

@@ -44,6 +44,12 @@ jobs:
       - name: Put SeaweedFS on the path
         run: ln -s "${{ steps.seaweedfs.outputs.environment-path }}"/bin/weed /usr/local/bin/
       - run: .ci/run -Pfull
+      - name: Build and check a release
+        if: ${{ !cancelled() }}
+        run: |
+          git config --global --add safe.directory "$PWD"
+          scripts/release.sh
+          scripts/verify-release.sh
       - name: Run the torture test with a new seed
         if: ${{ !cancelled() }}
         run: scripts/torture.sh --seed "$GITHUB_RUN_ID" --minutes 20 --report target/torture

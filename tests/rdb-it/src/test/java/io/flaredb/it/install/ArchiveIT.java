@@ -13,12 +13,14 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import java.util.zip.ZipEntry;
 import java.util.zip.ZipFile;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledForJreRange;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
@@ -75,6 +77,17 @@ class ArchiveIT {
     }
 
     @Test
+    void hasEveryLicenseThatItsNoticeNames() throws IOException {
+        assertThat(
+                        Pattern.compile("licenses/[\\w-]+\\.txt")
+                                .matcher(Files.readString(unpacked.resolve("NOTICE")))
+                                .results()
+                                .map(match -> unpacked.resolve(match.group())))
+                .containsExactlyInAnyOrderElementsOf(files(unpacked.resolve("licenses")));
+    }
+
+    @Test
+    @EnabledForJreRange(minVersion = 25)
     void loadsClassesFromItsCacheAfterUnpacking() throws IOException {
         Path log = directory.resolve("classes.log");
 
