@@ -5,7 +5,7 @@
 #
 #   FLAREDB_RELEASE_URL        the web address of the repository, for the POMs
 #   FLAREDB_RELEASE_OWNER      the repository's owner, whom the POMs name as the developer
-#   FLAREDB_RELEASE_GPG_KEY    the ID of a key in the GnuPG keyring; if set, every file is signed
+#   FLAREDB_RELEASE_GPG_KEY    the ID of a key in the GnuPG keyring; if set, it signs SHA256SUMS and the Maven artifacts
 #
 # A version that is not a snapshot requires all three.
 set -eu -o pipefail

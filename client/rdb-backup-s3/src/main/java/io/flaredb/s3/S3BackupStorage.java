@@ -88,7 +88,7 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
     public Stream<Entry> list() {
         return Stream.iterate(listPage(null), Objects::nonNull, this::pageAfter)
                 .flatMap(this::entriesOf)
-                .filter(entry -> !entry.name().isEmpty()); // the marker of an empty folder
+                .filter(entry -> !entry.name().isEmpty()); // the marker of an empty directory
     }
 
     private @Nullable ListObjectsV2Response pageAfter(ListObjectsV2Response page) {
@@ -115,7 +115,7 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
                 page.contents().stream()
                         .map(object -> new Entry(object.key().substring(start), object.size())),
                 page.commonPrefixes().stream()
-                        .map(folder -> new Entry(folder.prefix().substring(start), 0)));
+                        .map(directory -> new Entry(directory.prefix().substring(start), 0)));
     }
 
     @Override

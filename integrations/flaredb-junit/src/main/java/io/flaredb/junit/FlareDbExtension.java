@@ -1,9 +1,14 @@
 package io.flaredb.junit;
 
 import io.flaredb.client.FlareDb;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.extension.ExtensionConfigurationException;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
 import org.junit.jupiter.api.extension.ParameterContext;
@@ -12,7 +17,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 import org.junit.platform.commons.support.AnnotationSupport;
 
 /** Implements {@link WithFlareDb}. JUnit closes each store with the context that owns it. */
-final class FlareDbExtension implements ParameterResolver {
+final class FlareDbExtension implements BeforeAllCallback, ParameterResolver {
     static final Namespace NAMESPACE = Namespace.create(FlareDbExtension.class);
 
     private static final String SPRING_EXTENSION =
@@ -21,6 +26,28 @@ final class FlareDbExtension implements ParameterResolver {
     @Override
     public ExtensionContextScope getTestInstantiationExtensionContextScope(ExtensionContext root) {
         return ExtensionContextScope.TEST_METHOD; // a constructor gets the store of its test
+    }
+
+    /** Fails a nested Spring test that would get a bean which is connected to a real cluster. */
+    @Override
+    public void beforeAll(ExtensionContext context) {
+        if (!isSpringTest(context)) {
+            return;
+        }
+        Class<?> test = context.getRequiredTestClass();
+        List<Class<?>> injected = new ArrayList<>(List.of(test));
+        if (!SpringParameters.injectsEnclosingInstancesFromTheTest(context)) {
+            for (var outer = context.getParent();
+                    outer.filter(FlareDbExtension::isSpringTest).isPresent();
+                    outer = outer.get().getParent()) {
+                injected.add(outer.get().getRequiredTestClass());
+            }
+        }
+        if (!injected.stream().allMatch(SpringStores::replacesBeansOf)) {
+            throw new ExtensionConfigurationException(
+                    "%s would get the application's real FlareDb bean; put @WithFlareDb on %s"
+                            .formatted(test.getName(), test.getNestHost().getName()));
+        }
     }
 
     @Override
@@ -44,10 +71,13 @@ final class FlareDbExtension implements ParameterResolver {
         }
         ExtensionContext owner = sharing.orElse(context);
         // A lookup also searches the parent contexts, so the key must identify the owner.
-        return owner.getStore(NAMESPACE)
-                .getOrComputeIfAbsent(
-                        owner.getUniqueId(), unused -> TemporaryStore.open(), TemporaryStore.class)
-                .db();
+        TemporaryStore store =
+                owner.getStore(NAMESPACE)
+                        .getOrComputeIfAbsent(
+                                owner.getUniqueId(),
+                                unused -> TemporaryStore.open(),
+                                TemporaryStore.class);
+        return Objects.requireNonNull(store).db();
     }
 
     /** Compares names, because Spring may not be on the class path. */

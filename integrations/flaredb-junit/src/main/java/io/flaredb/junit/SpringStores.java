@@ -65,6 +65,10 @@ final class SpringStores implements ContextCustomizerFactory, TestExecutionListe
                 DependencyInjectionTestExecutionListener.REINJECT_DEPENDENCIES_ATTRIBUTE, true);
     }
 
+    static boolean replacesBeansOf(Class<?> testClass) {
+        return findOwner(testClass) != null;
+    }
+
     private static @Nullable Owner findOwner(Class<?> type) {
         WithFlareDb annotation =
                 AnnotationSupport.findAnnotation(type, WithFlareDb.class).orElse(null);

@@ -46,6 +46,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -92,7 +93,9 @@ public final class ReplicaStorage {
     private final Map<RegionId, Long> generations = new ConcurrentHashMap<>();
     private final Map<RegionId, Boolean> installing = new ConcurrentHashMap<>();
     private final Object generationLock = new Object(); // held to replace data or trim a history
-    final Object flushLock = new Object(); // held during a flush
+
+    /** Held during a flush. On Java 21, waiting for a monitor would hold a carrier thread. */
+    final ReentrantLock flushLock = new ReentrantLock();
 
     ReplicaStorage(
             StorageEngine engine,
@@ -222,11 +225,14 @@ public final class ReplicaStorage {
      * @throws NotWritableException if an earlier write failed
      */
     public void flush() {
-        synchronized (flushLock) { // a concurrent caller waits, then has little left to flush
+        flushLock.lock(); // a concurrent caller waits, then has little left to flush
+        try {
             FailPoint.FLUSHING.reached();
             space.makeRoomFor(memtableBytes());
             engine.change(RocksStore::flush);
             FailPoint.FLUSHED.reached();
+        } finally {
+            flushLock.unlock();
         }
     }
 
@@ -235,10 +241,13 @@ public final class ReplicaStorage {
         if (isFlushed(region, index)) {
             return;
         }
-        synchronized (flushLock) {
+        flushLock.lock();
+        try {
             if (!isFlushed(region, index)) { // another thread may have flushed meanwhile
                 flush();
             }
+        } finally {
+            flushLock.unlock();
         }
     }
 

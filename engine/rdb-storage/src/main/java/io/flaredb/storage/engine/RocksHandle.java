@@ -68,7 +68,10 @@ public final class RocksHandle implements AutoCloseable {
                             + directory
                             + ": cannot allocate a row cache of "
                             + bytes / MIB
-                            + " MiB; reduce its size, or set it to 0 to disable it",
+                            + " MiB; reduce its size, or set it to 0 to disable it"
+                            + (Runtime.version().feature() == 21
+                                    ? "; on Java 21, it must also fit in -XX:MaxDirectMemorySize"
+                                    : ""),
                     e);
         }
     }

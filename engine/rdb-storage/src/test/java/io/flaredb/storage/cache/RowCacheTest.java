@@ -82,7 +82,7 @@ final class RowCacheTest {
         long beyondAnyMachine = 1L << 60; // too large even with memory overcommit
         assertThatThrownBy(() -> RocksHandle.newRowCache(Path.of("data"), beyondAnyMachine))
                 .isInstanceOf(CacheAllocationException.class)
-                .hasMessage(
+                .hasMessageStartingWith(
                         "data directory data: cannot allocate a row cache of"
                                 + " 1099511627776 MiB; reduce its size, or set it to 0 to"
                                 + " disable it");

@@ -51,11 +51,14 @@ class ReplicaStorageTest extends EngineFixture {
     void skipsFlushCoveredByConcurrentFlush() {
         applyInMemory(3, "a", "1");
         Thread late = new Thread(() -> engine.replicas().flush(REGION, 3));
-        synchronized (engine.replicas().flushLock) {
+        engine.replicas().flushLock.lock();
+        try {
             late.start();
-            await().until(() -> late.getState() == Thread.State.BLOCKED);
+            await().until(() -> engine.replicas().flushLock.hasQueuedThread(late));
             engine.replicas().flush();
             applyInMemory(4, "a", "2");
+        } finally {
+            engine.replicas().flushLock.unlock();
         }
         await().until(() -> !late.isAlive());
         assertThat(engine.replicas().flushedIndex(REGION)).isEqualTo(3);

@@ -30,9 +30,9 @@ public final class KeyTree {
     }
 
     /**
-     * A key, or a folder: a prefix that ends with the separator.
+     * A key, or a directory: a prefix that ends with the separator.
      *
-     * @param leaf null for a folder
+     * @param leaf null for a directory
      */
     public record Child(Bytes key, @Nullable Leaf leaf) {}
 
@@ -42,7 +42,7 @@ public final class KeyTree {
     private KeyTree() {}
 
     /**
-     * Returns the first page of the children of a prefix. A folder appears only if the user may
+     * Returns the first page of the children of a prefix. A directory appears only if the user may
      * read a key in it.
      *
      * @param range the keys with the prefix, or a final part of them
@@ -58,8 +58,9 @@ public final class KeyTree {
             if (first == null) {
                 break;
             }
-            Bytes folder = folderOf(first.key(), prefix);
-            Child child = folder == null ? new Child(first.key(), first) : new Child(folder, null);
+            Bytes directory = directoryOf(first.key(), prefix);
+            Child child =
+                    directory == null ? new Child(first.key(), first) : new Child(directory, null);
             if (isFull) {
                 return new ChildPage(rows, child.key());
             }
@@ -68,16 +69,16 @@ public final class KeyTree {
             valueBytes += value == null ? 0 : value.sizeBytes();
             rest =
                     new KeyRange(
-                            folder == null
+                            directory == null
                                     ? first.key().next()
-                                    : KeyRange.startingWith(folder).endExclusive(),
+                                    : KeyRange.startingWith(directory).endExclusive(),
                             range.endExclusive());
         }
         return new ChildPage(rows, null);
     }
 
     /** Returns the key up to its first separator after the prefix, or null if it has none. */
-    private static @Nullable Bytes folderOf(Bytes key, Bytes prefix) {
+    private static @Nullable Bytes directoryOf(Bytes key, Bytes prefix) {
         byte[] bytes = key.unsafeArray();
         for (int i = prefix.size(); i < bytes.length; i++) {
             if (bytes[i] == SEPARATOR) {

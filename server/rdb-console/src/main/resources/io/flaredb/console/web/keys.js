@@ -37,31 +37,31 @@ const CHANGE_COLUMNS = [
   VERSION,
 ];
 
-const folderLink = (prefix) => linkWith({ prefix, from: null });
+const directoryLink = (prefix) => linkWith({ prefix, from: null });
 
-/** Names each row relative to the current folder, and leaves the other cells of a folder empty. */
-function treeColumns([key, ...others], folder) {
+/** Names each row relative to the current directory, and leaves the other cells of a directory empty. */
+function treeColumns([key, ...others], directory) {
   function name(row) {
     const path = escapeBytes(row.key);
-    const href = row.folder ? folderLink(path) : linkWith({ key: path });
-    const label = path.slice(folder.length) || "(this prefix)";
-    return html`<a class="key ${row.folder ? "folder" : "leaf"}" href=${href} title=${path}>${label}</a>`;
+    const href = row.directory ? directoryLink(path) : linkWith({ key: path });
+    const label = path.slice(directory.length) || "(this prefix)";
+    return html`<a class="key ${row.directory ? "directory" : "leaf"}" href=${href} title=${path}>${label}</a>`;
   }
-  const ofLeaf = (column) => ({ ...column, cell: (row) => !row.folder && column.cell(row) });
+  const ofLeaf = (column) => ({ ...column, cell: (row) => !row.directory && column.cell(row) });
   return [{ ...key, cell: name }, ...others.map(ofLeaf)];
 }
 
-function Breadcrumbs({ root, folder }) {
-  const names = folder.match(/[^/]*\//g) ?? [];
+function Breadcrumbs({ root, directory }) {
+  const names = directory.match(/[^/]*\//g) ?? [];
   const crumb = (name, index) =>
-    html`<a class="key" href=${folderLink(names.slice(0, index + 1).join(""))}>${name}</a>`;
-  return html`<span class="crumbs"><a href=${folderLink(null)}>${root}</a>${names.map(crumb)}</span>`;
+    html`<a class="key" href=${directoryLink(names.slice(0, index + 1).join(""))}>${name}</a>`;
+  return html`<span class="crumbs"><a href=${directoryLink(null)}>${root}</a>${names.map(crumb)}</span>`;
 }
 
 async function listKeys(request) {
   if (!request.tree) return call("keys", request);
   const { rows, next } = await call("tree", request);
-  return { rows: rows.map(({ key, leaf }) => leaf ?? { key, folder: true }), next };
+  return { rows: rows.map(({ key, leaf }) => leaf ?? { key, directory: true }), next };
 }
 
 async function pollChanges(prefix, previous) {
@@ -133,9 +133,9 @@ export function Keys({ params, user }) {
   const scope = !user.readsAllKeys && html`<small>Only the keys that ${user.name} may read</small>`;
   const [kind, columns] = etcd ? ["etcd", ETCD_COLUMNS] : raw ? ["raw", RAW_COLUMNS] : ["CAS", CAS_COLUMNS];
   const empty = params.prefix ? `No keys start with “${params.prefix}”.` : `There are no ${kind} keys.`;
-  const folder = escapeBytes(request.prefix).replace(/[^/]*$/, "");
-  const title = tree ? html`<${Breadcrumbs} root=${spaces[space]} folder=${folder} />` : spaces[space];
-  const shown = tree ? treeColumns(columns, folder) : columns;
+  const directory = escapeBytes(request.prefix).replace(/[^/]*$/, "");
+  const title = tree ? html`<${Breadcrumbs} root=${spaces[space]} directory=${directory} />` : spaces[space];
+  const shown = tree ? treeColumns(columns, directory) : columns;
   const content = ({ rows, next }) => html`
     <${Card} title=${title} actions=${scope}>
       <${Table} label="Keys" columns=${shown} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />

@@ -60,10 +60,10 @@ class KeyTreeTest {
 
     @Test
     void seeksOncePerChildAndPagesListEachChildOnce() {
-        List<Bytes> folders = IntStream.range(100, 160).mapToObj(i -> utf8(i + "/")).toList();
-        folders.forEach(folder ->
+        List<Bytes> directories = IntStream.range(100, 160).mapToObj(i -> utf8(i + "/")).toList();
+        directories.forEach(directory ->
                 Stream.of("a", "b", "c/d")
-                        .forEach(name -> db.cas().put(folder.concat(utf8(name)), folder)));
+                        .forEach(name -> db.cas().put(directory.concat(utf8(name)), directory)));
         List<Bytes> seeks = new ArrayList<>();
         KeyTree.KeySource source =
                 (range, keysOnly) -> {
@@ -83,21 +83,21 @@ class KeyTreeTest {
 
         assertThat(Stream.concat(first.rows().stream(), second.rows().stream()))
                 .map(Child::key)
-                .isEqualTo(folders);
+                .isEqualTo(directories);
         assertThat(second.next()).isNull();
     }
 
     @Test
     void listsBinaryKeysAndKeysOfTheMaximumSize() {
-        Bytes folder = Bytes.of(new byte[] {-1, '/'});
-        Bytes zero = folder.concat(Bytes.of(new byte[] {0}));
-        Bytes longest = folder.concat(utf8("k".repeat(4_094)));
-        Bytes nested = folder.concat(Bytes.of(new byte[] {-1, -1, '/'}));
+        Bytes directory = Bytes.of(new byte[] {-1, '/'});
+        Bytes zero = directory.concat(Bytes.of(new byte[] {0}));
+        Bytes longest = directory.concat(utf8("k".repeat(4_094)));
+        Bytes nested = directory.concat(Bytes.of(new byte[] {-1, -1, '/'}));
         List.of(zero, longest, nested.concat(zero)).forEach(key -> db.cas().put(key, Bytes.EMPTY));
         var browser = new KeyBrowser(user, false);
 
-        assertThat(children(browser, Bytes.EMPTY)).containsExactly(new Child(folder, null));
-        assertThat(children(browser, folder))
+        assertThat(children(browser, Bytes.EMPTY)).containsExactly(new Child(directory, null));
+        assertThat(children(browser, directory))
                 .map(Child::key)
                 .containsExactly(zero, longest, nested);
     }
@@ -116,7 +116,7 @@ class KeyTreeTest {
         return KeyTree.children(browser, prefix, KeyRange.startingWith(prefix)).rows();
     }
 
-    /** Puts brackets around folders. */
+    /** Puts brackets around directories. */
     private static List<String> names(KeyBrowser browser, String prefix) {
         return children(browser, utf8(prefix)).stream()
                 .map(child ->

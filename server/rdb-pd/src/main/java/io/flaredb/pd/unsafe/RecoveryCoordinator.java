@@ -26,6 +26,7 @@ import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.LongUnaryOperator;
@@ -46,6 +47,9 @@ public final class RecoveryCoordinator {
     /** About 10^12 versions, which is more than the lost writes can have assigned. */
     private static final long VERSION_MARGIN =
             TimestampLayout.firstOf(Duration.ofHours(1).toMillis());
+
+    /** On Java 21, a monitor would hold the carrier that the collector's virtual threads need. */
+    private final ReentrantLock lock = new ReentrantLock();
 
     private final MetadataStore metadata;
     private final ReplicaCollector collector;
@@ -77,7 +81,16 @@ public final class RecoveryCoordinator {
     /**
      * Implements RecoverRegions of pdpb.proto. Blocks for several seconds; calls are serialized.
      */
-    public synchronized RecoverRegionsResponse recover(RecoverRegionsRequest request) {
+    public RecoverRegionsResponse recover(RecoverRegionsRequest request) {
+        lock.lock();
+        try {
+            return planAndApply(request);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private RecoverRegionsResponse planAndApply(RecoverRegionsRequest request) {
         if (request.getLostStoreIdsCount() < 1
                 || request.getLostStoreIdsCount() > RecoveryState.MAX_LOST_STORES) {
             throw new PlacementDriverException.InvalidRequest(

@@ -9,6 +9,7 @@ import io.flaredb.storage.StorageException;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.ReentrantLock;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,7 +29,10 @@ public final class PolicyFile implements AutoCloseable {
     private final AtomicBoolean saving = new AtomicBoolean();
     private final LogRateLimiter failureLog = new LogRateLimiter();
 
-    // These fields are written while holding this object's monitor.
+    /** On Java 21, the virtual threads that wait for a monitor would hold their carriers. */
+    private final ReentrantLock lock = new ReentrantLock();
+
+    // These fields are written while holding the lock.
     private volatile long storedRevision;
     private boolean closed;
 
@@ -112,11 +116,16 @@ public final class PolicyFile implements AutoCloseable {
         }
     }
 
-    private synchronized void save() {
-        PushPolicyRequest current = latest.get();
-        if (!closed && current.getPolicy().getRevision() > storedRevision) {
-            file.write(current);
-            storedRevision = current.getPolicy().getRevision();
+    private void save() {
+        lock.lock();
+        try {
+            PushPolicyRequest current = latest.get();
+            if (!closed && current.getPolicy().getRevision() > storedRevision) {
+                file.write(current);
+                storedRevision = current.getPolicy().getRevision();
+            }
+        } finally {
+            lock.unlock();
         }
     }
 
@@ -125,7 +134,12 @@ public final class PolicyFile implements AutoCloseable {
      * unlocked.
      */
     @Override
-    public synchronized void close() {
-        closed = true;
+    public void close() {
+        lock.lock();
+        try {
+            closed = true;
+        } finally {
+            lock.unlock();
+        }
     }
 }

@@ -215,7 +215,7 @@ class ConsoleIT {
     }
 
     @Test
-    void browsesKeysAsATreeWithoutTheFoldersThatAUserMayNotRead() throws IOException {
+    void browsesKeysAsATreeWithoutTheDirectoriesThatAUserMayNotRead() throws IOException {
         Bytes binary = utf8("config/").concat(Bytes.of(new byte[] {-1, 0, '/', -2}));
         List.of(
                         utf8("config/database/url"),

@@ -160,7 +160,7 @@ class ClientCompatibilityIT {
                         List.of(),
                         "--module-path=" + SHADED,
                         "--add-modules=io.flaredb.client",
-                        "--limit-modules=io.flaredb.client",
+                        "--limit-modules=io.flaredb.client,jdk.crypto.ec",
                         "--enable-native-access=io.flaredb.client",
                         "-Dsun.misc.unsafe.memory.access=allow",
                         "Session");
