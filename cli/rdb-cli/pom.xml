@@ -209,17 +209,14 @@
               <arguments>
                 <argument>aot-train</argument>
               </arguments>
-              <!-- Method profiles are not recorded: useful ones need a minute of load.
-                   The cache path is relative, because the flags cannot contain spaces. -->
+              <!-- The launcher writes the cache to this directory. -->
               <workingDirectory>${project.build.directory}</workingDirectory>
               <environmentVariables>
                 <FLAREDB_IN_BUILD>yes</FLAREDB_IN_BUILD>
                 <FLAREDB_LOG_LEVEL>off</FLAREDB_LOG_LEVEL>
-                <FLAREDB_JAVA_OPTS>-XX:AOTCacheOutput=flaredb.aot -XX:+UnlockDiagnosticVMOptions -XX:-AOTRecordTraining</FLAREDB_JAVA_OPTS>
               </environmentVariables>
               <outputFile>${project.build.directory}/training.log</outputFile>
-              <!-- The cache is optional, so a failed training run does not fail the build.
-                   It always fails before Java 25. -->
+              <!-- The cache is optional, so a failed training run does not fail the build. -->
               <successCodes>
                 <successCode>0</successCode>
                 <successCode>1</successCode>

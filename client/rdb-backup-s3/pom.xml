@@ -12,7 +12,7 @@
   <description>Stores backups in Amazon S3 or a compatible object store.</description>
 
   <properties>
-    <flaredb.module.name>io.flaredb.s3</flaredb.module.name>
+    <flaredb.module.name>io.flaredb.backup.s3</flaredb.module.name>
     <maven.compiler.release>17</maven.compiler.release>
     <awssdk.version>2.59.7</awssdk.version>
   </properties>

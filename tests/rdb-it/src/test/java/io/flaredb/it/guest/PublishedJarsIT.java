@@ -45,7 +45,7 @@ class PublishedJarsIT {
     @ParameterizedTest
     @MethodSource("artifacts")
     void hasStableModuleName(String artifact) throws IOException {
-        String expected = artifact.replace("rdb-", "io.flaredb.");
+        String expected = artifact.replace("rdb-", "io.flaredb.").replace('-', '.');
 
         assertThat(ModuleFinder.of(jarOf(artifact)).findAll())
                 .extracting(module -> module.descriptor().name())
