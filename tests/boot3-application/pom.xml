@@ -95,6 +95,8 @@
         <configuration>
           <argLine>--enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow -XX:+EnableDynamicAgentLoading -XX:TieredStopAtLevel=1</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
+          <!-- The starter would reject the build's own flaredb.* properties. -->
+          <promoteUserPropertiesToSystemProperties>false</promoteUserPropertiesToSystemProperties>
         </configuration>
       </plugin>
     </plugins>
