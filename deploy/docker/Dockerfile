@@ -7,8 +7,8 @@
 FROM maven:3.9-eclipse-temurin-25 AS build
 WORKDIR /src
 COPY . .
-RUN --mount=type=cache,target=/root/.m2,sharing=locked \
-    mvn -B -q package -Pdist -Dmaven.test.skip -pl :rdb-cli -am
+RUN --mount=type=cache,target=/var/cache/maven,sharing=locked \
+    mvn -B -q -Dmaven.repo.local=/var/cache/maven package -Pdist -Dmaven.test.skip -pl :rdb-cli -am
 RUN mkdir /dist \
     && tar --extract --file target/flaredb-*-linux-*.tar.gz --strip-components 1 --directory /dist \
     && rm -r /dist/deploy /dist/docs /dist/examples

@@ -61,7 +61,7 @@ public final class NativeLibrary {
             try {
                 directory = Files.createTempDirectory(parent, PREFIX);
             } catch (IOException e) {
-                return; // the library may be on java.library.path
+                return; // java.library.path may already have it
             }
             try {
                 NativeLibraryLoader.getInstance().loadLibrary(directory.toString());
@@ -105,7 +105,7 @@ public final class NativeLibrary {
         }
     }
 
-    /** Loads the library. {@link #require} reports a failure. */
+    /** Loads RocksDB. {@link #require} reports a failure. */
     public static void load() {}
 
     /**

@@ -117,7 +117,7 @@ class S3BackupIT {
     @ParameterizedTest
     @CsvSource({
         "s3://backups/denied, admin,  wrong,         7, rejected the credentials",
-        "s3://backups/denied, nobody, admin-secret,  7, rejected the credentials",
+        "s3://backups/denied, absent, admin-secret,  7, rejected the credentials",
         "s3://backups/denied, reader, reader-secret, 7, cannot write s3://backups/denied/STARTED",
         "s3://missing/denied, admin,  admin-secret,  1, the bucket missing does not exist"
     })
