@@ -103,6 +103,11 @@
       <artifactId>rdb-testcerts</artifactId>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testfaults</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

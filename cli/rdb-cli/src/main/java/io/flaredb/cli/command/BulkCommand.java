@@ -8,7 +8,7 @@ public abstract class BulkCommand extends ClientCommand {
 
     @Override
     protected final Duration connectTimeout() {
-        return options.timeout(ClientOptions.DEFAULT_TIMEOUT);
+        return options.timeout(REQUEST_TIMEOUT);
     }
 
     @Override

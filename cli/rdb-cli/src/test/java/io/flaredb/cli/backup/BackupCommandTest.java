@@ -4,11 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.CliRun;
+import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.client.FlareDb;
+import io.flaredb.testfaults.TcpProxy;
 import java.io.IOException;
+import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -21,6 +26,30 @@ class BackupCommandTest {
             CliRun run = CliRun.words("backup show", url);
             assertThat(run.exitCode()).isEqualTo(2);
             assertThat(run.err()).contains(url, "s3://BUCKET/PREFIX");
+        }
+    }
+
+    @Test
+    void outlastsAClusterThatIsSilentForLongerThanTheStandardTimeout() throws Exception {
+        InProcessDaemon dev =
+                InProcessDaemon.start(
+                        "dev",
+                        "--data-dir=" + directory.resolve("data"),
+                        "--pd-addr=127.0.0.1:0",
+                        "--addr=127.0.0.1:0");
+        try (TcpProxy proxy = new TcpProxy()) {
+            int pdPort = URI.create("//" + dev.ready("pd")).getPort();
+            CompletableFuture.delayedExecutor(7, TimeUnit.SECONDS)
+                    .execute(() -> proxy.forwardTo(pdPort));
+
+            CliRun run =
+                    CliRun.words(
+                            "backup create --endpoints=127.0.0.1:" + proxy.port(),
+                            directory.resolve("backup").toString());
+
+            assertThat(run.exitCode()).as(run.err()).isZero();
+        } finally {
+            dev.stop();
         }
     }
 
