@@ -1,11 +1,14 @@
 package io.flaredb.junit;
 
 import io.flaredb.client.FlareDb;
+import java.lang.reflect.Field;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.TestInstance.Lifecycle;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.ExtensionConfigurationException;
@@ -14,10 +17,15 @@ import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolutionException;
 import org.junit.jupiter.api.extension.ParameterResolver;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.extension.TestInstanceFactoryContext;
+import org.junit.jupiter.api.extension.TestInstancePreConstructCallback;
 import org.junit.platform.commons.support.AnnotationSupport;
+import org.junit.platform.commons.support.ModifierSupport;
 
 /** Implements {@link WithFlareDb}. JUnit closes each store with the context that owns it. */
-final class FlareDbExtension implements BeforeAllCallback, ParameterResolver {
+final class FlareDbExtension
+        implements TestInstancePreConstructCallback, BeforeAllCallback, ParameterResolver {
     static final Namespace NAMESPACE = Namespace.create(FlareDbExtension.class);
 
     private static final String SPRING_EXTENSION =
@@ -28,12 +36,54 @@ final class FlareDbExtension implements BeforeAllCallback, ParameterResolver {
         return ExtensionContextScope.TEST_METHOD; // a constructor gets the store of its test
     }
 
-    /** Fails a nested Spring test that would get a bean which is connected to a real cluster. */
+    /** A shared test instance starts its application context before {@link #beforeAll}. */
+    @Override
+    public void preConstructTestInstance(
+            TestInstanceFactoryContext factory, ExtensionContext context) {
+        if (isSpringTest(context)) {
+            requireReplacedBeans(context);
+        }
+    }
+
     @Override
     public void beforeAll(ExtensionContext context) {
-        if (!isSpringTest(context)) {
-            return;
+        if (isSpringTest(context)) {
+            requireReplacedBeans(context);
+            if (sharingClass(context).isEmpty()) {
+                requireNewBeansForEachTest(context);
+            }
         }
+    }
+
+    /** Spring injects a shared instance again, but not its constructor or an enclosing instance. */
+    private static void requireNewBeansForEachTest(ExtensionContext context) {
+        Class<?> test = context.getRequiredTestClass();
+        int implicitParameters = test.isMemberClass() && ModifierSupport.isNotStatic(test) ? 1 : 0;
+        boolean hasParameters =
+                Arrays.stream(test.getDeclaredConstructors())
+                        .anyMatch(each -> each.getParameterCount() > implicitParameters);
+        if ((hasParameters && sharesInstance(context))
+                || context.getParent()
+                        .filter(outer -> sharesInstance(outer) && sharingClass(outer).isEmpty())
+                        .filter(FlareDbExtension::isSpringTest)
+                        .isPresent()) {
+            throw new ExtensionConfigurationException(
+                    "%s would keep the beans of a closed store; use @WithFlareDb(perClass = true) or @TestInstance(PER_METHOD)"
+                            .formatted(test.getName()));
+        }
+        if (!SpringStores.isListenerOf(test)) {
+            throw new ExtensionConfigurationException(
+                    "the tests of %s would share a store; add mergeMode = MERGE_WITH_DEFAULTS to @TestExecutionListeners"
+                            .formatted(test.getName()));
+        }
+    }
+
+    private static boolean sharesInstance(ExtensionContext context) {
+        return context.getTestInstanceLifecycle().equals(Optional.of(Lifecycle.PER_CLASS));
+    }
+
+    /** Fails a nested Spring test that would get a bean which is connected to a real cluster. */
+    private static void requireReplacedBeans(ExtensionContext context) {
         Class<?> test = context.getRequiredTestClass();
         List<Class<?>> injected = new ArrayList<>(List.of(test));
         if (!SpringParameters.injectsEnclosingInstancesFromTheTest(context)) {
@@ -82,11 +132,18 @@ final class FlareDbExtension implements BeforeAllCallback, ParameterResolver {
 
     /** Compares names, because Spring may not be on the class path. */
     private static boolean isSpringTest(ExtensionContext context) {
-        return AnnotationSupport.findRepeatableAnnotations(context.getTestClass(), ExtendWith.class)
-                        .stream()
-                        .flatMap(annotation -> Arrays.stream(annotation.value()))
+        return context.getTestClass().stream()
+                        .flatMap(FlareDbExtension::extensionsOf)
                         .anyMatch(extension -> extension.getName().equals(SPRING_EXTENSION))
                 || context.getParent().filter(FlareDbExtension::isSpringTest).isPresent();
+    }
+
+    private static Stream<Class<?>> extensionsOf(Class<?> test) {
+        return Stream.concat(
+                AnnotationSupport.findRepeatableAnnotations(test, ExtendWith.class).stream()
+                        .flatMap(annotation -> Arrays.stream(annotation.value())),
+                AnnotationSupport.findAnnotatedFields(test, RegisterExtension.class).stream()
+                        .map(Field::getType));
     }
 
     /** Returns the innermost annotated class if its tests share a store. */

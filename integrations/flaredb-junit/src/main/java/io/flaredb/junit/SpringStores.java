@@ -1,18 +1,21 @@
 package io.flaredb.junit;
 
 import io.flaredb.client.FlareDb;
+import java.lang.reflect.Method;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.platform.commons.support.AnnotationSupport;
 import org.junit.platform.commons.support.ModifierSupport;
+import org.springframework.aop.scope.ScopedProxyUtils;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.BeanFactoryUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
-import org.springframework.beans.factory.support.AbstractBeanDefinition;
 import org.springframework.beans.factory.support.DefaultListableBeanFactory;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.core.Ordered;
 import org.springframework.test.annotation.DirtiesContext.HierarchyMode;
+import org.springframework.test.context.BootstrapUtils;
 import org.springframework.test.context.ContextConfigurationAttributes;
 import org.springframework.test.context.ContextCustomizer;
 import org.springframework.test.context.ContextCustomizerFactory;
@@ -65,6 +68,13 @@ final class SpringStores implements ContextCustomizerFactory, TestExecutionListe
                 DependencyInjectionTestExecutionListener.REINJECT_DEPENDENCIES_ATTRIBUTE, true);
     }
 
+    static boolean isListenerOf(Class<?> testClass) {
+        return BootstrapUtils.resolveTestContextBootstrapper(testClass)
+                .getTestExecutionListeners()
+                .stream()
+                .anyMatch(SpringStores.class::isInstance);
+    }
+
     static boolean replacesBeansOf(Class<?> testClass) {
         return findOwner(testClass) != null;
     }
@@ -94,16 +104,42 @@ final class SpringStores implements ContextCustomizerFactory, TestExecutionListe
         if (BeanFactoryUtils.beanNamesForTypeIncludingAncestors(beans, FlareDb.class, true, false)
                         .length
                 == 0) {
-            beans.registerBeanDefinition("flareDb", new RootBeanDefinition(FlareDb.class));
+            var added = new RootBeanDefinition(FlareDb.class);
+            added.setFallback(true); // a child context may define a client
+            beans.registerBeanDefinition("flareDb", added);
         }
         for (String name : beans.getBeanNamesForType(FlareDb.class, true, false)) {
-            // The supplier takes precedence over the factory method, which keeps its qualifiers.
-            ((AbstractBeanDefinition) beans.getBeanDefinition(name))
-                    .setInstanceSupplier(() -> {
-                        TemporaryStore store = TemporaryStore.open();
-                        beans.registerDisposableBean(store.directory().toString(), store::close);
-                        return store.db();
-                    });
+            if (!beans.containsBeanDefinition(ScopedProxyUtils.getTargetBeanName(name))) {
+                replaceBean(beans, name);
+            }
         }
+    }
+
+    private static void replaceBean(DefaultListableBeanFactory beans, String name) {
+        var replacement =
+                new RootBeanDefinition(
+                        FlareDb.class,
+                        () -> {
+                            TemporaryStore store = TemporaryStore.open();
+                            beans.registerDisposableBean(
+                                    store.directory().toString(), store::close);
+                            return store.db();
+                        });
+        if (beans.containsBeanDefinition(name)) { // a registered singleton has none
+            var original = (RootBeanDefinition) beans.getMergedBeanDefinition(name);
+            Method factoryMethod = original.getResolvedFactoryMethod();
+            replacement.setQualifiedElement(
+                    factoryMethod != null
+                            ? factoryMethod
+                            : beans.getType(BeanFactory.FACTORY_BEAN_PREFIX + name, false));
+            replacement.copyQualifiersFrom(original);
+            replacement.setPrimary(original.isPrimary());
+            replacement.setFallback(original.isFallback());
+            replacement.setAutowireCandidate(original.isAutowireCandidate());
+            replacement.setDefaultCandidate(original.isDefaultCandidate());
+            replacement.setLazyInit(original.isLazyInit());
+            beans.removeBeanDefinition(name);
+        }
+        beans.registerBeanDefinition(name, replacement);
     }
 }
