@@ -180,6 +180,8 @@ for value in nodes=2 node=3 storage.size=20 updateStrategy=Never etcd.enabled=ye
 done
 rejects "only one" helm template db $chart --set backup.volumeClaim=a,backup.s3.url=s3://bucket,backup.s3.secret=b
 rejects "release name" helm template 1.db $chart
+[ "$(helm template db $chart --set backup.s3.url=s3://bucket,backup.s3.serviceAccount=a | grep -c serviceAccountName)" = 1 ] ||
+    fail "the backup pod, and no other, must get backup.s3.serviceAccount"
 
 step "install"
 start_control_plane

@@ -59,3 +59,5 @@ backup:
     # An existing Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and
     # AWS_ENDPOINT_URL for a server other than Amazon's.
     secret: ""
+    # An existing ServiceAccount with an IAM role, in place of the Secret or its access key.
+    serviceAccount: ""

@@ -29,8 +29,8 @@ app.kubernetes.io/component: {{ last . }}
 {{- with .Values.backup -}}
 {{- if and .volumeClaim .s3.url -}}
 {{- fail (printf "backup.volumeClaim is %q and backup.s3.url is %q; set only one of them" .volumeClaim .s3.url) -}}
-{{- else if ne (empty .s3.url) (empty .s3.secret) -}}
-{{- fail (printf "backup.s3.url is %q and backup.s3.secret is %q; set both or neither" .s3.url .s3.secret) -}}
+{{- else if ne (empty .s3.url) (empty (or .s3.secret .s3.serviceAccount)) -}}
+{{- fail (printf "backup.s3.url is %q; set it together with backup.s3.secret or backup.s3.serviceAccount" .s3.url) -}}
 {{- else if .volumeClaim -}}
 /backups
 {{- else -}}
@@ -85,6 +85,9 @@ The spec of a pod that runs a shell script as the FlareDB user root. The argumen
 {{- $backup := .chart.Values.backup -}}
 {{- $destination := and .backups (include "flaredb.backups" .chart) -}}
 {{ include "flaredb.pod" .chart }}
+{{- if and $destination $backup.s3.serviceAccount }}
+serviceAccountName: {{ quote $backup.s3.serviceAccount }}
+{{- end }}
 containers:
   - {{ include "flaredb.container" .chart | indent 4 | trim }}
     command: [bash, -ec, {{ quote .script }}]
