@@ -50,18 +50,24 @@ class Soak {
     static final int KEYS = 10_000;
     static final int ACCOUNTS = 100;
     static final Duration SAMPLE_INTERVAL = Duration.ofSeconds(30);
+    static final Duration STALL_TIMEOUT = Duration.ofMinutes(3);
 
     /** Shell commands that take a node's process ID, directory and HTTP address, and print a number. */
     static final Map<String, String> PROBES =
             new TreeMap<>(
                     Map.of(
                             "Resident memory (MiB)", "awk '/VmRSS/ { print $2 / 1024 }' /proc/$0/status",
-                            "Old generation of the heap (MiB)",
-                                    "curl -s --noproxy '*' --cacert ca.crt --cert client.root.crt --key client.root.key https://$2/metrics"
-                                            + " | awk '/^flaredb_jvm_memory_used_bytes.*(Old|Tenured)/ { print $NF / 1048576 }'",
+                            "Old generation of the heap (MiB)", sumInMib("jvm_memory_used_bytes.*(Old|Tenured)"),
+                            "Block cache and memtables (MiB)", sumInMib("rocksdb_(block_cache_usage|memtable_size)_bytes"),
+                            "Disk use of the Raft logs (MiB)", sumInMib("raft_log_size_bytes"),
                             "Threads", "ls /proc/$0/task | wc -l",
                             "File descriptors", "ls /proc/$0/fd | wc -l",
                             "Disk use (MiB)", "du -sm \"$1\" | cut -f1"));
+
+    static String sumInMib(String metrics) {
+        return "curl -s -m 20 --noproxy '*' --cacert ca.crt --cert client.root.crt --key client.root.key https://$2/metrics"
+                + " | awk '/^flaredb_" + metrics + "/ { sum += $NF } END { if (NR) print sum / 1048576 }'";
+    }
 
     interface Step {
         void run() throws Exception;
@@ -77,6 +83,9 @@ class Soak {
     final Map<String, Recorder> latencies = new ConcurrentSkipListMap<>();
     final Map<String, Long> operations = new TreeMap<>();
     final Map<String, Integer> failures = new ConcurrentSkipListMap<>();
+
+    /** When each operation in flight started, and when the watch last had an event. */
+    final Map<String, Long> waitingSinceNanos = new ConcurrentSkipListMap<>();
 
     /** The values by chart, series and minute. */
     final Map<String, Map<String, Map<Double, Double>>> samples = new TreeMap<>();
@@ -113,7 +122,7 @@ class Soak {
         loadEtcdApi();
         AtomicInteger backups = new AtomicInteger();
         repeat("backup", 5 * 60_000, () -> backUp(backups.getAndIncrement()));
-        Thread.ofPlatform().daemon().start(() -> {
+        Thread restart = Thread.ofPlatform().daemon().start(() -> {
             LockSupport.parkNanos(duration.toNanos() / 3);
             attempt("restart", this::restartEach);
         });
@@ -121,6 +130,14 @@ class Soak {
         while (System.nanoTime() - startNanos < duration.toNanos()) {
             Thread.sleep(SAMPLE_INTERVAL);
             sample((System.nanoTime() - startNanos) / 60e9);
+            waitingSinceNanos.forEach((name, sinceNanos) -> {
+                if (System.nanoTime() - sinceNanos > STALL_TIMEOUT.toNanos()) {
+                    fail(name, "stalled");
+                }
+            });
+        }
+        if (!restart.join(STALL_TIMEOUT)) {
+            fail("restart", "stalled");
         }
         plot();
         log("operations: " + operations + "; failures: " + failures);
@@ -135,7 +152,8 @@ class Soak {
             cli("region", "split", key);
         }
         db.recipes().lock("locks/held").acquire().onLost(() -> fail("held lock", "lost"));
-        db.typed("cas/", Codec.STRING).watch(WatchOptions.DEFAULT, event -> {});
+        waitingSinceNanos.put("watch", System.nanoTime());
+        db.typed("cas/", Codec.STRING).watch(WatchOptions.DEFAULT, event -> waitingSinceNanos.put("watch", System.nanoTime()));
 
         repeat("raw", 5, () -> {
             db.raw().put(key("raw/"), Bytes.wrap(value()));
@@ -305,9 +323,12 @@ class Soak {
     void repeat(String name, long pauseMillis, Step operation) {
         Recorder micros = latencies.computeIfAbsent(name, key -> new Recorder(2));
         Thread.ofPlatform().daemon().start(() -> {
+            String worker = name + " on " + Thread.currentThread().getName();
             while (true) {
                 long startNanos = System.nanoTime();
+                waitingSinceNanos.put(worker, startNanos);
                 attempt(name, operation);
+                waitingSinceNanos.remove(worker);
                 micros.recordValue((System.nanoTime() - startNanos) / 1_000);
                 LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(pauseMillis));
             }

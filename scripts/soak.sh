@@ -6,11 +6,12 @@
 #   scripts/soak.sh ARCHIVE REPORT_DIRECTORY [MINUTES]        default: 60 minutes
 #
 # The load needs most of 2 cores, so run nothing beside it.
-# Writes soak.png, samples.csv and the logs. Exits with 1 if an operation fails or a lock is lost.
+# Writes soak.png, samples.csv and the logs. Exits with 1 if an operation fails or stalls, or a lock is lost.
 set -eu -o pipefail
 
 [[ $# -ge 2 && $# -le 3 && ${3:-60} =~ ^[1-9][0-9]{0,4}$ ]] ||
     { echo "usage: $0 ARCHIVE REPORT_DIRECTORY [MINUTES]" >&2 && exit 2; }
+[ ! -e "$2/samples.csv" ] || { echo "$0: $2 has the report of another run; name a new directory" >&2 && exit 2; }
 scripts=$(dirname "$(readlink -f "$0")")
 # shellcheck source=scripts/java.sh
 . "$scripts/java.sh"
