@@ -1,5 +1,6 @@
 package io.flaredb.s3;
 
+import com.google.common.base.Throwables;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
@@ -10,6 +11,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.NoSuchFileException;
+import java.security.cert.CertPathBuilderException;
 import java.util.Arrays;
 import java.util.Objects;
 import java.util.Optional;
@@ -222,8 +224,13 @@ public final class S3BackupStorage implements BackupStorage, AutoCloseable {
                             .endpointOverride()
                             .map(Object::toString)
                             .orElse("S3");
+            String remedy =
+                    Throwables.getRootCause(cause) instanceof CertPathBuilderException
+                            ? "; set AWS_CA_BUNDLE to the certificate of the server's CA"
+                            : "";
             return new UnavailableException(
-                    failed + "the request to " + server + " failed: " + cause.getMessage(), cause);
+                    failed + "the request to " + server + " failed: " + cause.getMessage() + remedy,
+                    cause);
         }
         int status = error.statusCode();
         String code = Objects.requireNonNullElse(error.awsErrorDetails().errorCode(), "");

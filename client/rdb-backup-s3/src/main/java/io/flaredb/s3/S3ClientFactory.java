@@ -3,9 +3,19 @@ package io.flaredb.s3;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.io.InputStream;
 import java.net.URI;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.cert.Certificate;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.Optional;
+import javax.net.ssl.TrustManager;
+import javax.net.ssl.TrustManagerFactory;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
 import software.amazon.awssdk.awscore.retry.AwsRetryStrategy;
@@ -14,6 +24,7 @@ import software.amazon.awssdk.core.checksums.RequestChecksumCalculation;
 import software.amazon.awssdk.core.checksums.ResponseChecksumValidation;
 import software.amazon.awssdk.core.exception.SdkException;
 import software.amazon.awssdk.http.urlconnection.UrlConnectionHttpClient;
+import software.amazon.awssdk.profiles.ProfileFileSystemSetting;
 import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.regions.providers.AwsProfileRegionProvider;
 import software.amazon.awssdk.regions.providers.AwsRegionProviderChain;
@@ -65,7 +76,35 @@ final class S3ClientFactory {
     }
 
     private static S3ClientBuilder builder() {
-        return S3Client.builder().httpClientBuilder(UrlConnectionHttpClient.builder());
+        UrlConnectionHttpClient.Builder http = UrlConnectionHttpClient.builder();
+        String caBundle =
+                System.getenv("AWS_CA_BUNDLE"); // the Java SDK ignores this standard variable
+        if (caBundle != null && !caBundle.isEmpty()) {
+            http.tlsTrustManagersProvider(() -> trustManagers(caBundle));
+        }
+        return S3Client.builder().httpClientBuilder(http);
+    }
+
+    private static TrustManager[] trustManagers(String caBundle) {
+        try (InputStream in = new FileInputStream(caBundle)) {
+            KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
+            trusted.load(null, null);
+            for (Certificate ca :
+                    CertificateFactory.getInstance("X.509").generateCertificates(in)) {
+                trusted.setCertificateEntry("ca-" + trusted.size(), ca);
+            }
+            if (trusted.size() == 0) {
+                throw new CertificateException("it is empty");
+            }
+            TrustManagerFactory factory = TrustManagerFactory.getInstance("PKIX");
+            factory.init(trusted);
+            return factory.getTrustManagers();
+        } catch (IOException | GeneralSecurityException e) {
+            throw new RequestRejectedException(
+                    "AWS_CA_BUNDLE is \"%s\"; it must be a file of PEM certificates: %s"
+                            .formatted(caBundle, e.getMessage()),
+                    e);
+        }
     }
 
     /** Only a finished client reveals the endpoint that the variables and the profile select. */
@@ -107,12 +146,16 @@ final class S3ClientFactory {
             return provider;
         } catch (SdkException e) {
             provider.close();
-            // The SDK's message has a sentence for each source, and is needed only for a role.
-            boolean assumesRole = SdkSystemSetting.AWS_ROLE_ARN.getStringValue().isPresent();
+            // The SDK's long message explains why a role or a profile has failed.
+            boolean hasSource =
+                    SdkSystemSetting.AWS_ROLE_ARN.getStringValue().isPresent()
+                            || !ProfileFileSystemSetting.AWS_PROFILE
+                                    .getStringValueOrThrow()
+                                    .equals("default");
             throw new AccessDeniedException(
                     AccessDeniedException.Reason.UNAUTHENTICATED,
                     "found no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
-                            + (assumesRole ? ": " + e.getMessage() : ""),
+                            + (hasSource ? ": " + e.getMessage() : ""),
                     e);
         }
     }

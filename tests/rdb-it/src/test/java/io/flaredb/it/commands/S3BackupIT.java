@@ -131,6 +131,38 @@ class S3BackupIT {
     }
 
     @Test
+    void trustsAPrivateCaOnlyFromTheBundle() {
+        String create = "create s3://backups/https";
+        Map<String, String> https =
+                new HashMap<>(
+                        Map.of("AWS_ENDPOINT_URL", s3.httpsEndpoint(), "AWS_MAX_ATTEMPTS", "2"));
+        assertFails(backup(create, https), 5, "set AWS_CA_BUNDLE");
+
+        https.put("AWS_CA_BUNDLE", "absent.crt");
+        assertFails(backup(create, https), 1, "AWS_CA_BUNDLE is \"absent.crt\"");
+
+        https.put("AWS_CA_BUNDLE", s3.ca().toString());
+        succeed(backup(create, https));
+        succeed(backup("verify s3://backups/https", https));
+    }
+
+    @Test
+    void explainsWhyAProfileHasNoCredentials() {
+        assertFails(
+                backup(
+                        "show s3://backups/any",
+                        Map.of(
+                                "AWS_ACCESS_KEY_ID",
+                                "",
+                                "AWS_PROFILE",
+                                "misspelled",
+                                "AWS_EC2_METADATA_DISABLED",
+                                "true")),
+                7,
+                "misspelled");
+    }
+
+    @Test
     void reportsAnUnreachableServer() {
         String endpoint = "http://" + PortAllocator.address();
         assertFails(

@@ -3,6 +3,7 @@ package io.flaredb.it.process;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.it.fault.Prerequisites;
+import io.flaredb.testcerts.TestCertificates;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -30,16 +31,21 @@ public final class SeaweedFs implements AutoCloseable {
             """;
 
     private final int port = freePort();
+    private final int httpsPort = freePort();
+    private final TestCertificates.Identity identity;
     private final FlareProcess process;
     private final S3Client client;
 
     public SeaweedFs(Path directory) throws IOException {
+        identity =
+                new TestCertificates(Files.createDirectories(directory.resolve("certs")))
+                        .node(List.of("localhost"));
         List<String> command =
                 new ArrayList<>(
                         List.of(
                                 Prerequisites.program("weed"),
                                 "server",
-                                "-dir=" + Files.createDirectories(directory),
+                                "-dir=" + directory,
                                 "-ip=127.0.0.1",
                                 "-master.telemetry=false",
                                 "-master.volumeSizeLimitMB=64",
@@ -49,6 +55,9 @@ public final class SeaweedFs implements AutoCloseable {
                                 "-s3.config="
                                         + Files.writeString(directory.resolve("s3.json"), USERS),
                                 "-s3.port=" + port,
+                                "-s3.port.https=" + httpsPort,
+                                "-s3.cert.file=" + identity.cert(),
+                                "-s3.key.file=" + identity.key(),
                                 "-s3.port.grpc=" + freePort(),
                                 "-s3.port.iceberg=0"));
         for (String server : List.of("master", "volume", "filer")) {
@@ -92,6 +101,14 @@ public final class SeaweedFs implements AutoCloseable {
     /** Has a host name, because the SDK always uses path-style addressing with an IP address. */
     public String endpoint() {
         return "http://localhost:" + port;
+    }
+
+    public String httpsEndpoint() {
+        return "https://localhost:" + httpsPort;
+    }
+
+    public Path ca() {
+        return identity.ca();
     }
 
     /** Returns a client of the user "admin". */
