@@ -15,6 +15,7 @@ import io.grpc.InsecureServerCredentials;
 import io.grpc.ServerCredentials;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import io.micrometer.core.instrument.config.MeterFilter;
 import java.util.Set;
 
 /**
@@ -46,6 +47,10 @@ public record ServerEnvironment(
         TaskScheduler scheduler) {
     /** A registry that turns metrics off. Hot paths compare with it and skip their timing. */
     public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
+
+    static { // it is shared, so it must not retain the components of closed servers
+        NO_METRICS.config().meterFilter(MeterFilter.deny());
+    }
 
     /** The system clock, no metrics and plaintext connections. */
     public static final ServerEnvironment DEFAULT =
@@ -205,8 +210,6 @@ public record ServerEnvironment(
      * @param tags alternating keys and values
      */
     public MetricGroup newMetricGroup(String... tags) {
-        // The shared registry must not retain the components of closed servers.
-        return new MetricGroup(
-                meterRegistry == NO_METRICS ? new CompositeMeterRegistry() : meterRegistry, tags);
+        return new MetricGroup(meterRegistry, tags);
     }
 }
