@@ -108,8 +108,7 @@ final class EmbeddedKvSender implements KvSender {
             Deadline deadline) {
         // Only the first attempt may block. A retry starts on the shared timer thread.
         AtomicBoolean mayBlock = new AtomicBoolean(readsOnCallingThread);
-        return retry.run(
-                deadline,
+        Supplier<CompletableFuture<T>> attempt =
                 () -> {
                     RegionRef region = regionOf(key);
                     Context context =
@@ -131,7 +130,10 @@ final class EmbeddedKvSender implements KvSender {
                     return read.isDone()
                             ? read
                             : withTimeout(read, deadline, EmbeddedErrorMapper::readTimedOut);
-                });
+                };
+        return readsOnCallingThread
+                ? retry.runOnCallingThread(deadline, attempt)
+                : retry.run(deadline, attempt);
     }
 
     @Override

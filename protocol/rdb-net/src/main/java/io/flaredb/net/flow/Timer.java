@@ -9,7 +9,6 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +20,8 @@ import org.jspecify.annotations.Nullable;
  * exception of an action is logged, and affects no other action.
  */
 public final class Timer implements AutoCloseable {
+    private static final boolean MONITORS_PIN_CARRIERS = Runtime.version().feature() < 24;
+
     private final ScheduledExecutorService executor;
     private final Set<OneShotTask> pending = ConcurrentHashMap.newKeySet();
     private final boolean ownsThread;
@@ -71,7 +72,7 @@ public final class Timer implements AutoCloseable {
         pending.add(oneShot);
         try {
             if (!closed) {
-                oneShot.scheduled = executor.schedule(oneShot, nanos, TimeUnit.NANOSECONDS);
+                oneShot.schedule(nanos);
                 return oneShot::claim;
             }
         } catch (RejectedExecutionException e) {
@@ -79,6 +80,24 @@ public final class Timer implements AutoCloseable {
         }
         oneShot.run();
         return () -> {};
+    }
+
+    /**
+     * Runs an action that takes locks which other threads need. It runs on the calling thread,
+     * unless that is a virtual thread before Java 24. It then runs on the timer's thread.
+     *
+     * <p>Such a virtual thread leaves its carrier to wait for a lock. Callers that wait for a
+     * response inside {@code synchronized} can then occupy all carriers. The thread never
+     * continues, and neither do the I/O threads that have queued for the lock after it.
+     */
+    public void runWithoutUnmounting(Runnable action) {
+        // Java 17 has no Thread.isVirtual().
+        if (MONITORS_PIN_CARRIERS
+                && Thread.currentThread().getClass().getName().equals("java.lang.VirtualThread")) {
+            after(0, action);
+        } else {
+            action.run();
+        }
     }
 
     /**
@@ -125,20 +144,28 @@ public final class Timer implements AutoCloseable {
 
     private final class OneShotTask implements Runnable {
         private final Runnable action;
-        private final AtomicBoolean started = new AtomicBoolean();
-        private volatile @Nullable Future<?> scheduled;
+        private boolean started;
+        private @Nullable Future<?> scheduled;
 
         OneShotTask(Runnable action) {
             this.action = action;
         }
 
-        boolean claim() {
-            if (!started.compareAndSet(false, true)) {
+        /**
+         * The monitor keeps a virtual thread on its carrier while it waits for the executor's lock;
+         * see {@link #runWithoutUnmounting}.
+         */
+        synchronized void schedule(long nanos) {
+            scheduled = executor.schedule(this, nanos, TimeUnit.NANOSECONDS);
+        }
+
+        synchronized boolean claim() {
+            if (started) {
                 return false;
             }
-            Future<?> queued = scheduled;
-            if (queued != null) {
-                queued.cancel(false);
+            started = true;
+            if (scheduled != null) {
+                scheduled.cancel(false);
             }
             return pending.remove(this);
         }

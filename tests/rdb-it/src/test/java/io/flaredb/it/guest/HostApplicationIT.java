@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
+import io.flaredb.it.process.NodeCluster;
 import io.flaredb.it.process.OneJar;
 import java.io.File;
 import java.io.IOException;
@@ -92,6 +93,22 @@ class HostApplicationIT {
                 flareDbJars(),
                 "-Dcom.google.protobuf.error_on_unsafe_pre22_gencode=true",
                 source("SystemPropertiesHost"));
+    }
+
+    /** Can fail only before Java 24, where a monitor pins its virtual thread. */
+    @Test
+    void callsInsideMonitorsDoNotDeadlockVirtualThreads() throws IOException {
+        String carriers = "-Djdk.virtualThreadScheduler.parallelism=2";
+        run("-cp", flareDbJars(), carriers, source("PinningHost"));
+        try (NodeCluster cluster =
+                new NodeCluster(directory, 1).init("--replicas=1", "--pd-members=1")) {
+            run(
+                    "-cp",
+                    flareDbJars(),
+                    carriers,
+                    "-Dendpoints=" + cluster.endpoints(),
+                    source("PinningHost"));
+        }
     }
 
     @Test

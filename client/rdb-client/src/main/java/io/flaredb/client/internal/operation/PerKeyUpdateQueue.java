@@ -11,7 +11,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -69,12 +68,9 @@ public final class PerKeyUpdateQueue {
         CompletableFuture<VersionedValue> running =
                 predecessor == null
                         ? start(update, null, written)
-                        : predecessor
-                                .copy()
-                                .completeOnTimeout(
-                                        null,
-                                        deadline.remainingNanos() / QUEUE_TIME_DIVISOR,
-                                        TimeUnit.NANOSECONDS)
+                        : orNullAfter(
+                                        predecessor.copy(),
+                                        deadline.remainingNanos() / QUEUE_TIME_DIVISOR)
                                 .thenComposeAsync(
                                         expected -> start(update, expected, written),
                                         functionExecutor);
@@ -93,7 +89,24 @@ public final class PerKeyUpdateQueue {
             CasRetryLoop update,
             @Nullable VersionedValue expected,
             CompletableFuture<@Nullable VersionedValue> written) {
-        written.completeOnTimeout(null, predecessorTimeoutNanos, TimeUnit.NANOSECONDS);
+        orNullAfter(written, predecessorTimeoutNanos);
         return Futures.started(() -> update.run(expected));
+    }
+
+    /** {@code completeOnTimeout} would take a lock of the whole JVM on the caller's thread. */
+    private CompletableFuture<@Nullable VersionedValue> orNullAfter(
+            CompletableFuture<@Nullable VersionedValue> future, long nanos) {
+        timer.poll(
+                future,
+                nanos,
+                () -> 0,
+                () -> {
+                    if (timer.isClosed()) { // it would run a chain of updates recursively
+                        future.completeAsync(() -> null);
+                    } else {
+                        future.complete(null);
+                    }
+                });
+        return future;
     }
 }

@@ -77,7 +77,7 @@ public final class TransactionRunner {
                                                     runOnce(
                                                             body, executor, ticket, priority,
                                                             deadline));
-                    return retry.run(deadline, run)
+                    return retry.runOnCallingThread(deadline, run)
                             .whenComplete((result, error) -> ticket.release());
                 });
     }
