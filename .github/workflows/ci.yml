@@ -55,6 +55,10 @@ jobs:
           java-version: 21
           cache: maven
       - run: mvn -B verify
+      - name: Test pinned virtual threads
+        run: >-
+          mvn -B verify -am -pl :rdb-it -Dit.test=HostApplicationIT -Dflaredb.it.excludedTags=none -Dtest=none
+          -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false
 
   # The client and the embedded store. Servers are supported only on Linux.
   libraries:
