@@ -144,6 +144,7 @@ class HostApplicationIT {
                         "--module-path",
                         classes + File.pathSeparator + flareDbJars(),
                         "--enable-native-access=rocksdbjni,io.grpc.netty.shaded",
+                        "-XX:+IgnoreUnrecognizedVMOptions", // the next option needs Java 24
                         "--illegal-native-access=deny",
                         "--module",
                         "host/host.ModularHost");
