@@ -2,6 +2,7 @@ package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.kv.BatchCommand;
@@ -18,10 +19,16 @@ import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.time.TimeSource;
+import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.region.WriteBarrier;
 import io.grpc.Status;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Collections;
@@ -46,14 +53,29 @@ import org.junit.jupiter.api.io.TempDir;
 class ServerCommandStreamTest {
     private static final ByteString KEY = ByteString.copyFromUtf8("key");
     private static final ByteString VALUE = ByteString.copyFromUtf8("value");
+    private static final ByteString LATE_KEY = ByteString.copyFromUtf8("late");
+    private static final int BULK_COMMANDS = 1_000;
+    private static final long NOW_MS = TimeUnit.HOURS.toMillis(2); // on the client's clock
 
     @TempDir Path dataDir;
+    private final MeterRegistry metrics = new SimpleMeterRegistry();
     private GrpcStoreFixture store;
     private RegionContext context;
 
     @BeforeEach
     void start() {
-        store = new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, ServerCommandStreamTest::rethrow);
+        // The monotonic clock stands still, so that a pause of the JVM neither ends a backlog nor
+        // expires a command.
+        ServerEnvironment environment =
+                ServerEnvironment.DEFAULT
+                        .withClock(new TimeSource(System::currentTimeMillis, () -> 0))
+                        .withMeterRegistry(metrics);
+        store =
+                new GrpcStoreFixture(
+                        dataDir,
+                        TestStores.DEFAULTS.withEnvironment(environment),
+                        ReadLimits.DEFAULT,
+                        ServerCommandStreamTest::rethrow);
         context = store.context();
     }
 
@@ -372,25 +394,46 @@ class ServerCommandStreamTest {
     @Test
     void commandThatHasExpiredBehindABacklogHasNoEffect() throws Exception {
         Stream stream = new Stream(false);
-        var bulk = BatchCommandsRequest.newBuilder().setSentMs(3_600_000);
-        ByteString key;
-        int round = 0;
-        do { // until a message has had to wait
-            key = ByteString.copyFromUtf8("late" + round);
-            for (int first : List.of(0, 1_000)) {
-                bulk.clearCommands();
-                IntStream.range(first, first + 1_000)
-                        .forEach(id -> bulk.addCommands(put(id, KEY, VALUE)));
-                stream.out.onNext(bulk.build());
-            }
-            stream.out.onNext(
-                    BatchCommandsRequest.newBuilder()
-                            .setSentMs(1)
-                            .addCommands(put(2_000, key, VALUE).setTimeoutMs(5_000))
-                            .build());
-        } while (!of(2_000, stream.take(2_001)).getRawPut().getRegionError().hasServerIsBusy()
-                && ++round < 20);
+        WriteBarrier.Hold hold =
+                store.node().regions().iterator().next().proposer().barrier().newHold();
+        hold.pauseWrites();
+        stream.out.onNext(bulk(0)); // exceeds the admission limit until the hold ends
+        stream.out.onNext(bulk(BULK_COMMANDS));
+        stream.out.onNext(putSentAnHourAgo(2 * BULK_COMMANDS));
+        await().atMost(TestStores.DEADLINE)
+                .until(() -> metrics.get("flaredb.admission.queued").gauge().value() == 1);
 
-        assertThat(stream.call(get(1, key)).getRawGet().getValue()).isEmpty();
+        hold.end();
+
+        BatchResponse late = of(2 * BULK_COMMANDS, stream.take(2 * BULK_COMMANDS + 1));
+        assertThat(late.getRawPut().getRegionError().hasServerIsBusy()).isTrue();
+        assertThat(stream.call(get(1, LATE_KEY)).getRawGet().hasValue()).isFalse();
+    }
+
+    /** Without a backlog, the message cannot have waited here, so the client's clock has jumped. */
+    @Test
+    void commandWithAnOldSendTimeRunsIfTheStreamHasNoBacklog() throws Exception {
+        Stream stream = new Stream(false);
+        stream.out.onNext(bulk(0));
+        stream.take(BULK_COMMANDS);
+
+        stream.out.onNext(putSentAnHourAgo(1));
+
+        assertThat(of(1, stream.take(1)).getRawPut().hasRegionError()).isFalse();
+        assertThat(stream.call(get(2, LATE_KEY)).getRawGet().getValue()).isEqualTo(VALUE);
+    }
+
+    private BatchCommandsRequest bulk(int firstId) {
+        var message = BatchCommandsRequest.newBuilder().setSentMs(NOW_MS);
+        IntStream.range(firstId, firstId + BULK_COMMANDS)
+                .forEach(id -> message.addCommands(put(id, KEY, VALUE)));
+        return message.build();
+    }
+
+    private BatchCommandsRequest putSentAnHourAgo(long id) {
+        return BatchCommandsRequest.newBuilder()
+                .setSentMs(NOW_MS - TimeUnit.HOURS.toMillis(1))
+                .addCommands(put(id, LATE_KEY, VALUE).setTimeoutMs(5_000))
+                .build();
     }
 }
