@@ -380,8 +380,8 @@ public final class JRaftHost implements RaftHost {
      * Returns how many entries a new replica may lag when it becomes a voter.
      *
      * <p>The margin is at most {@link #CATCH_UP_MARGIN} and never reaches back past the latest
-     * configuration entry. A replica does not vote for a candidate that is missing from its own
-     * configuration, so a voter with a stale configuration could prevent elections permanently.
+     * configuration entry. A new voter thus has the current members, and in a group with few writes
+     * nearly the whole log.
      */
     static int catchUpMargin(RaftLog log) {
         List<Long> configurationIndexes = log.configurations();

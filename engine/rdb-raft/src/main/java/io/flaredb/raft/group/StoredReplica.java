@@ -2,11 +2,14 @@ package io.flaredb.raft.group;
 
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
+import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.transport.LocalReplica;
+import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Decoder;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.RaftLog;
+import org.jspecify.annotations.Nullable;
 
 /** Reads a replica's state from the storage engine, so that no JRaft lock is needed. */
 record StoredReplica(
@@ -41,5 +44,16 @@ record StoredReplica(
     public long termAt(long index) {
         byte[] entry = log.read(index);
         return entry == null ? 0 : V2Decoder.INSTANCE.decode(entry).getId().getTerm();
+    }
+
+    @Override
+    public LogId lastEntry() {
+        RaftLogEditor.Summary end = new RaftLogEditor(engine, region).summarize();
+        return new LogId(end.lastIndex(), end.lastTerm());
+    }
+
+    @Override
+    public @Nullable LogId jointEntryOfRemoval() {
+        return new RaftLogEditor(engine, region).jointEntryOfRemoval(self);
     }
 }

@@ -79,6 +79,32 @@ public final class RaftLogEditor {
     }
 
     /**
+     * Returns the position of the joint entry that began a peer's removal, or of the snapshot that
+     * replaced that entry. The position is committed, because a leader appends the final
+     * configuration only afterwards. The replica may be running.
+     *
+     * @return null unless the latest configuration entry is the final one of that removal
+     */
+    public @Nullable LogId jointEntryOfRemoval(RaftPeer peer) {
+        List<Long> indexes = log.configurations();
+        LogEntry latest = indexes.isEmpty() ? null : read(indexes.getLast());
+        if (latest == null
+                || latest.getType() != EntryType.ENTRY_TYPE_CONFIGURATION // after a truncation
+                || peers(latest.getPeers()).contains(peer)
+                || !peers(latest.getOldPeers()).isEmpty()) {
+            return null;
+        }
+        LogEntry previous = indexes.size() < 2 ? null : read(indexes.get(indexes.size() - 2));
+        if (previous != null) {
+            return peers(previous.getOldPeers()).contains(peer) ? previous.getId() : null;
+        }
+        SnapshotMeta snapshot = snapshot();
+        return parse(snapshot.getOldPeersList()).contains(peer)
+                ? new LogId(snapshot.getLastIncludedIndex(), snapshot.getLastIncludedTerm())
+                : null;
+    }
+
+    /**
      * Reads the commands that the replica has not applied, in order. The replica must be stopped.
      */
     public void forEachUnapplied(Consumer<byte[]> reader) {

@@ -94,10 +94,6 @@ final class GroupRpcClient implements RpcClient {
             install(store, install, callback, timeoutMillis, transport.compactionHolds());
         } else if (request instanceof AppendEntriesRequest entries
                 && !FrameTypes.isHeartbeat(entries)) {
-            if (RemovalNotice.isPremature(entries)) {
-                throw new RemotingException(
-                        "the entry that removes this peer is withheld until it is committed");
-            }
             store.call(
                     FrameType.FRAME_TYPE_APPEND_ENTRIES,
                     entries,

@@ -1,6 +1,8 @@
 package io.flaredb.raft.transport;
 
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.shaded.jraft.entity.LogId;
+import org.jspecify.annotations.Nullable;
 
 /** The state of a replica against which {@link RaftService} validates requests. Thread-safe. */
 public interface LocalReplica {
@@ -22,4 +24,10 @@ public interface LocalReplica {
 
     /** Returns the term of a log entry, or 0 if the log does not contain it. May read the disk. */
     long termAt(long index);
+
+    /** Returns the position of the last durable entry, even if compacted. May read the disk. */
+    LogId lastEntry();
+
+    /** See {@link io.flaredb.raft.log.RaftLogEditor#jointEntryOfRemoval}. May read the disk. */
+    @Nullable LogId jointEntryOfRemoval();
 }

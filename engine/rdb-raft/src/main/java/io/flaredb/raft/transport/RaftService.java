@@ -26,7 +26,6 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.shaded.jraft.rpc.impl.core.InstallSnapshotRequestProcessor;
 import io.flaredb.shaded.jraft.rpc.impl.core.ReadIndexRequestProcessor;
-import io.flaredb.shaded.jraft.rpc.impl.core.RequestVoteRequestProcessor;
 import io.flaredb.shaded.jraft.rpc.impl.core.TimeoutNowRequestProcessor;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -92,7 +91,6 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private final AppendEntriesHandler entries =
             new AppendEntriesHandler(RaftScheduler::run, HeapBudget.UNAPPLIED_ENTRIES.bytes());
     private final RpcProcessor<InstallSnapshotRequest> install;
-    private final RequestVoteRequestProcessor vote = new RequestVoteRequestProcessor(votePool);
     private final TimeoutNowRequestProcessor timeoutNow = new TimeoutNowRequestProcessor(votePool);
     private final ReadIndexRequestProcessor readIndex =
             new ReadIndexRequestProcessor(RaftScheduler::run);
@@ -108,6 +106,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private record InboundGroup(
             LocalReplica replica,
             String peerId,
+            VoteHandler votes,
             LimitedExecutor entries,
             LimitedExecutor heartbeats,
             AtomicLong leaderCommitIndex,
@@ -147,6 +146,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                 new InboundGroup(
                         replica,
                         PeerIdCodec.of(replica.self()).toString(),
+                        new VoteHandler(votePool, replica),
                         new LimitedExecutor(1, MAX_QUEUED_APPENDS),
                         new LimitedExecutor(MAX_CONCURRENT_HEARTBEATS, MAX_QUEUED_HEARTBEATS),
                         new AtomicLong(),
@@ -308,10 +308,10 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                         dispatchAppendEntries((AppendEntriesRequest) request, group, context);
                 case FRAME_TYPE_VOTE ->
                         submit(
-                                vote,
+                                group.votes(),
                                 new GuardedVoteContext(context, recipient.groupId(), voteGuard),
                                 request);
-                case FRAME_TYPE_TRANSFER_VOTE -> submit(vote, context, request);
+                case FRAME_TYPE_TRANSFER_VOTE -> submit(group.votes(), context, request);
                 case FRAME_TYPE_TIMEOUT_NOW -> {
                     TimeoutNowRequest transfer = (TimeoutNowRequest) request;
                     voteGuard.recordTransfer(transfer.getGroupId(), transfer.getTerm());

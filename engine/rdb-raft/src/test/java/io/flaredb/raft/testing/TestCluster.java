@@ -19,6 +19,7 @@ import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import io.grpc.BindableService;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -30,6 +31,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.UnaryOperator;
 import org.awaitility.core.ConditionFactory;
 import org.jspecify.annotations.Nullable;
 
@@ -76,8 +78,13 @@ public final class TestCluster implements AutoCloseable {
     }
 
     public TestStore open(long storeId) {
+        return open(storeId, UnaryOperator.identity());
+    }
+
+    /** Opens a store that serves a wrapper of its Raft service; see {@link RaftGates}. */
+    public TestStore open(long storeId, UnaryOperator<BindableService> wrapper) {
         TestStore store =
-                new TestStore(dir.resolve("store" + storeId), options(storeId), addresses);
+                new TestStore(dir.resolve("store" + storeId), options(storeId), addresses, wrapper);
         stores.put(storeId, store);
         return store;
     }
@@ -156,7 +163,7 @@ public final class TestCluster implements AutoCloseable {
     }
 
     /** Polls immediately and frequently, because most conditions already hold. */
-    private static ConditionFactory eventually() {
+    public static ConditionFactory eventually() {
         return await().atMost(DEADLINE)
                 .pollDelay(Duration.ZERO)
                 .pollInterval(Duration.ofMillis(20));

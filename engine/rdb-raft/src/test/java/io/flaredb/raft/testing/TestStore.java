@@ -10,6 +10,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.grpc.BindableService;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -20,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.UnaryOperator;
 
 /** A store with a real storage engine and a gRPC server on the loopback interface. */
 public final class TestStore implements AutoCloseable {
@@ -36,6 +38,15 @@ public final class TestStore implements AutoCloseable {
 
     /** Opens a store and registers its address in {@code addresses}, which all stores share. */
     public TestStore(Path dir, RaftOptions options, Map<Long, HostAndPort> addresses) {
+        this(dir, options, addresses, UnaryOperator.identity());
+    }
+
+    /** Opens a store that serves a wrapper of its Raft service. */
+    TestStore(
+            Path dir,
+            RaftOptions options,
+            Map<Long, HostAndPort> addresses,
+            UnaryOperator<BindableService> wrapper) {
         id = options.storeId();
         engine = StorageEngine.open(dir, SMALL);
         host =
@@ -50,7 +61,7 @@ public final class TestStore implements AutoCloseable {
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0),
                         InsecureServerCredentials.create(),
-                        List.of(host.service()),
+                        List.of(wrapper.apply(host.service())),
                         Duration.ofMillis(100));
         addresses.put(id, server.address());
     }

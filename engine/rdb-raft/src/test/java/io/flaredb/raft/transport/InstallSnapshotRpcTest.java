@@ -9,6 +9,7 @@ import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.error.RemotingException;
@@ -29,6 +30,7 @@ import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -56,6 +58,16 @@ class InstallSnapshotRpcTest {
     private static final LeaseVoteGuard VOTE_GUARD = new LeaseVoteGuard(Duration.ofSeconds(1));
 
     private record EmptyReplica(RaftPeer self) implements LocalReplica {
+        @Override
+        public LogId lastEntry() {
+            return new LogId();
+        }
+
+        @Override
+        public @Nullable LogId jointEntryOfRemoval() {
+            return null;
+        }
+
         @Override
         public long term() {
             return 0;

@@ -163,10 +163,20 @@ final class RecoveryPlanner {
             ReplicaState candidate, List<Peer> voters, List<ReplicaState> replicas) {
         return replicas.stream()
                         .filter(voter ->
-                                voters.contains(voter.getPeer())
-                                        && BY_LOG.compare(voter, candidate) <= 0)
+                                voters.contains(voter.getPeer()) && acceptsLog(voter, candidate))
                         .count()
                 > voters.size() / 2;
+    }
+
+    /**
+     * A voter that has the final entry of its own removal only requires the joint entry before it.
+     */
+    private static boolean acceptsLog(ReplicaState voter, ReplicaState candidate) {
+        return BY_LOG.compare(voter, candidate) <= 0
+                || (voter.getOldVotersCount() == 0
+                        && !voter.getVotersList().contains(voter.getPeer())
+                        && Set.copyOf(voter.getVotersList())
+                                .equals(Set.copyOf(candidate.getVotersList())));
     }
 
     private void checkUnavailable(Region region, List<ReplicaState> replicas) {

@@ -72,10 +72,6 @@ public final class ThreeMembers implements AutoCloseable {
             members.serve(1, first, options);
             members.add(2);
             members.add(3);
-            // A member does not vote for one that its configuration lacks.
-            for (int id : IDS) {
-                eventually().until(() -> members.group(id).members().voters().size() == IDS.size());
-            }
             return members;
         } catch (RuntimeException | Error e) {
             members.close();

@@ -110,6 +110,22 @@ final class RecoveryPlannerTest {
     }
 
     @Test
+    void countsTheVoteOfAPeerThatHasMissedTheChange() {
+        report(replica(3, 7, 40));
+        report(replica(4, 7, 50).clearVoters().addAllVoters(peers(1, 3, 4)));
+        assertThat(plan(1L).getRegionsList()).isEmpty();
+    }
+
+    @Test
+    void countsTheVoteOfAPeerThatAloneHasItsOwnRemoval() {
+        report(replica(4, 7, 51));
+        for (long store : List.of(1L, 2L)) {
+            report(replica(store, 7, 50).addAllOldVoters(peers(1, 2, 3, 4)));
+        }
+        assertThat(plan(3L).getRegionsList()).isEmpty();
+    }
+
+    @Test
     void removedStoreCountsAsLostWithoutBeingNamed() {
         state = state.withoutStore(3);
         report(replica(1, 7, 50));

@@ -189,14 +189,15 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     }
 
     private boolean grants(Ballot request) {
-        long lastTerm = log.termAt(log.lastIndex());
+        long lastIndex = lastIndexRequiredForVote();
+        long lastTerm = log.termAt(lastIndex);
         boolean isEligible =
                 request.term() >= log.term()
                         && (request.lastTerm() > lastTerm
                                 || (request.lastTerm() == lastTerm
-                                        && request.lastIndex() >= log.lastIndex()));
+                                        && request.lastIndex() >= lastIndex));
         if (request.isPreVote()) {
-            return isEligible && leader == null && log.voters().all().contains(request.candidate());
+            return isEligible && leader == null;
         }
         observeTerm(request.term());
         if (isEligible && log.vote().isEmpty()) {
@@ -204,6 +205,15 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
             postponeElection();
         }
         return isEligible && log.vote().equals(request.candidate().toString());
+    }
+
+    /** As in {@code VoteHandler}, a replica that has its own removal requires the joint entry. */
+    private long lastIndexRequiredForVote() {
+        RaftRecord latest = log.configurationAt(log.lastIndex());
+        RaftRecord previous = log.configurationAt(latest.index() - 1);
+        return !latest.voters().all().contains(self) && previous.voters().previous().contains(self)
+                ? previous.index()
+                : log.lastIndex();
     }
 
     private void onVote(Ballot request, RaftPeer voter, long term, boolean granted) {
