@@ -56,7 +56,10 @@ public final class RpcChannel {
                         address.port(),
                         host -> List.of(InetAddress.getAllByName(host)));
         return resolver.install(
-                        NettyChannelBuilder.forAddress(address.host(), address.port(), credentials)
+                        NettyChannelBuilder.forAddress(
+                                        address.host(),
+                                        address.port(),
+                                        MonitoredTlsNegotiator.wrap(credentials))
                                 .intercept(new IdleRaceInterceptor()))
                 .userAgent(UserAgents.STORE) // May use the reserved slots.
                 .proxyDetector(target -> null) // Ignore the JVM's HTTPS proxy settings.

@@ -288,9 +288,6 @@ public final class RpcServer implements AutoCloseable {
         } catch (IOException e) {
             throw CannotListenException.of(address, e);
         }
-        if (tls != null) {
-            tls.start(loops.group());
-        }
         environment.readiness().add(health::problems);
         if (!environment.condition().equals(ServerCondition.UNMONITORED)) {
             environment.condition().measureLagWith(new LagMonitor(loops.group())::lagMillis);

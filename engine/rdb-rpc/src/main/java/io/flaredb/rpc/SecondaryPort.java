@@ -24,12 +24,12 @@ import io.grpc.TlsServerCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandler;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolNames;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -67,7 +67,6 @@ public final class SecondaryPort implements AutoCloseable {
 
     private final ConnectionLimiter connections;
     private final boolean needsCertificate;
-    private final @Nullable Future<?> certificateChecks;
     private final @Nullable TlsConnectionGuard tls;
     private final @Nullable SslContext tlsContext;
     private final HttpProtocol http;
@@ -113,7 +112,12 @@ public final class SecondaryPort implements AutoCloseable {
                 && !(environment.serverCredentials() instanceof InsecureServerCredentials)) {
             throw new CannotListenException(listen, "its TLS credentials must come from TlsFiles");
         }
-        tlsContext = tls == null ? null : tls.newContextWithHttp1();
+        // HTTP/1.1 is preferred: gRPC clients offer only HTTP/2, and other clients offer both.
+        tlsContext =
+                tls == null
+                        ? null
+                        : tls.newContext(
+                                ApplicationProtocolNames.HTTP_1_1, ApplicationProtocolNames.HTTP_2);
         filters =
                 List.of(
                         connections.lookup(),
@@ -159,8 +163,6 @@ public final class SecondaryPort implements AutoCloseable {
             throw CannotListenException.of(listen, e);
         }
         address = listen.withPort(server.getPort());
-        certificateChecks =
-                tls != null && needsCertificate ? tls.start(primary.loops().group()) : null;
     }
 
     private void onAccepted(Channel channel) {
@@ -212,9 +214,6 @@ public final class SecondaryPort implements AutoCloseable {
     public void close() {
         stopAccepting();
         RpcServer.awaitTermination(server, grace);
-        if (certificateChecks != null) {
-            certificateChecks.cancel(false);
-        }
     }
 
     /** Sets the attribute that gRPC sets if it handles TLS itself. */

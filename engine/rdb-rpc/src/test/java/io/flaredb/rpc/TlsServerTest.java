@@ -5,8 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.TlsFailure;
+import io.flaredb.net.tls.PeerTrustMonitor;
 import io.flaredb.rpc.address.OneShotCall;
-import io.flaredb.rpc.connection.TlsConnectionGuard;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
 import io.grpc.CallOptions;
@@ -188,7 +188,7 @@ class TlsServerTest {
     void connectionIsReplacedBeforeItsCertificateExpires() throws Exception {
         RpcServer server = start(certificates.node().serverCredentials());
         Identity client =
-                certificates.client("root", TlsConnectionGuard.EXPIRY_MARGIN.plusSeconds(2));
+                certificates.client("root", PeerTrustMonitor.EXPIRY_MARGIN.plusSeconds(2));
         ManagedChannel channel = connect(server, client);
         Watch watch = new Watch(channel);
         certificates.renew(client);

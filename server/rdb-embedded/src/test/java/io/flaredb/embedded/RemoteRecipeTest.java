@@ -13,6 +13,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.recipe.RecipeClient;
 import io.flaredb.client.lease.LeaseId;
@@ -321,7 +322,7 @@ class RemoteRecipeTest extends RecipeContract {
             AsyncWatches watches = reader.watches().async();
             RecipeClient recipes =
                     new RecipeClient(
-                            reader.cas().async(),
+                            (AsyncCasClient) reader.cas().async(),
                             (AsyncLeaseClient) db.leases().async(),
                             watches,
                             watches,
@@ -394,7 +395,7 @@ class RemoteRecipeTest extends RecipeContract {
 
     private static RecipeClient recipes(FlareDb client, AsyncWatches watches, Timer timer) {
         return new RecipeClient(
-                client.cas().async(),
+                (AsyncCasClient) client.cas().async(),
                 (AsyncLeaseClient) client.leases().async(),
                 watches,
                 watches,

@@ -231,8 +231,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
         ServerEnvironment environment =
                 security.applyTo(ServerEnvironment.DEFAULT.withConnectionLimits(limits));
         TlsFiles files = security.files();
-        monitoring =
-                http.start(environment, files == null ? null : files.sslContext(), addresses());
+        monitoring = http.start(environment, addresses());
         if (monitoring != null) {
             environment = monitoring.environment();
         }

@@ -13,7 +13,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Model.CommandSpec;
@@ -81,7 +80,7 @@ public final class HttpOptions {
      * @throws CommandException if the address cannot be bound
      */
     public @Nullable MonitoringServer start(
-            ServerEnvironment environment, @Nullable SSLContext tls, List<ServerAddress> servers) {
+            ServerEnvironment environment, List<ServerAddress> servers) {
         HostAndPort address = address();
         if (address == null) {
             return null;
@@ -94,7 +93,6 @@ public final class HttpOptions {
                     address,
                     given == null ? DEFAULT_PORT_ATTEMPTS : 1,
                     environment,
-                    tls,
                     noConsole ? null : hosts);
         } catch (CannotListenException e) {
             throw new CommandException(

@@ -55,7 +55,7 @@ public final class TrainingCluster implements AutoCloseable {
     }
 
     private HostAndPort start(Path directory, HostAndPort address, Consumer<Throwable> onFatal) {
-        var monitoring = new MonitoringServer(ANY_PORT, 1, ServerEnvironment.DEFAULT, null, null);
+        var monitoring = new MonitoringServer(ANY_PORT, 1, ServerEnvironment.DEFAULT, null);
         stopActions.push(monitoring::close);
         ServerEnvironment environment =
                 monitoring.environment().withPeerMonitoring(new ClusterClock());

@@ -110,7 +110,7 @@ class HttpPortTest {
 
     private static MonitoringServer start(String... arguments) {
         return Objects.requireNonNull(
-                options(arguments).start(ServerEnvironment.DEFAULT, null, List.of()));
+                options(arguments).start(ServerEnvironment.DEFAULT, List.of()));
     }
 
     private static HttpOptions options(String... arguments) {

@@ -1,12 +1,13 @@
 package io.flaredb.rpc.auth;
 
+import io.flaredb.net.tls.PeerTrustMonitor;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.ServerTransportFilter;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.function.Function;
-import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.SSLSession;
 import org.jspecify.annotations.Nullable;
 
@@ -72,14 +73,9 @@ public final class PeerCertificate {
     }
 
     private static @Nullable X509Certificate leafOf(@Nullable SSLSession session) {
-        try {
-            return session != null
-                            && session.getPeerCertificates()[0] instanceof X509Certificate leaf
-                    ? leaf
-                    : null;
-        } catch (SSLPeerUnverifiedException e) {
-            return null; // the client has presented no certificate
-        }
+        return session == null
+                ? null
+                : Arrays.stream(PeerTrustMonitor.chainOf(session)).findFirst().orElse(null);
     }
 
     CallerIdentity identity() {

@@ -1,10 +1,9 @@
 package io.flaredb.rpc.connection;
 
 import com.google.common.base.Throwables;
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.net.connect.TlsFailure;
+import io.flaredb.net.tls.PeerTrustMonitor;
 import io.flaredb.net.tls.TlsFiles;
-import io.flaredb.net.tls.TlsMaterial;
 import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.logging.LogRateLimiter;
@@ -35,39 +34,19 @@ import java.security.cert.CertificateException;
 import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
 import java.security.cert.X509Certificate;
-import java.time.Duration;
-import java.time.Instant;
-import java.util.Arrays;
-import java.util.List;
 import java.util.Objects;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Future;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
-import javax.net.ssl.SSLPeerUnverifiedException;
 import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reports a server's failed TLS handshakes, and keeps connections from outliving their peer's
- * certificate.
- *
- * <p>TLS verifies a certificate only in the handshake. The guard therefore closes a connection
- * shortly before the certificate expires, and when its CA is no longer trusted. The peer then
- * reconnects with its current certificate. Thread-safe.
+ * The TLS of every port of a server. It prevents session resumption, reports failed handshakes, and
+ * gives each connection a {@link PeerTrustMonitor}. Thread-safe.
  */
 public final class TlsConnectionGuard {
-    /** How long before a certificate's expiry its connections are closed. */
-    public static final Duration EXPIRY_MARGIN = Duration.ofSeconds(15);
-
-    /** How long calls may continue on a connection that is being closed. */
-    private static final Duration GRACE = Duration.ofSeconds(3);
-
     private static final Logger LOG = LoggerFactory.getLogger(TlsConnectionGuard.class);
 
     private static final byte TLS_HANDSHAKE_RECORD = 0x16;
@@ -76,7 +55,6 @@ public final class TlsConnectionGuard {
     private final TlsServerCredentials source;
     private final ServerCredentials credentials;
     private final AuditLog audit;
-    private final Set<Peer> peers = ConcurrentHashMap.newKeySet();
     private final LogRateLimiter warnings = new LogRateLimiter();
 
     public TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
@@ -105,12 +83,11 @@ public final class TlsConnectionGuard {
     }
 
     /**
-     * Returns a context for a port that serves gRPC and HTTP/1.1. It prefers the latter, because
-     * gRPC clients offer only HTTP/2, and other clients offer both.
+     * Returns a context for a port that adds the TLS handler itself, and prefers the first
+     * protocol.
      */
-    public SslContext newContextWithHttp1() {
-        return serverContext(
-                source, ApplicationProtocolNames.HTTP_1_1, ApplicationProtocolNames.HTTP_2);
+    public SslContext newContext(String... protocols) {
+        return serverContext(source, protocols);
     }
 
     /**
@@ -145,6 +122,8 @@ public final class TlsConnectionGuard {
         }
         if (context.sessionContext() instanceof OpenSslSessionContext sessions) {
             sessions.setSessionCacheEnabled(false);
+        } else { // A renegotiation could replace the certificate that the monitor has verified.
+            System.setProperty("jdk.tls.rejectClientInitiatedRenegotiation", "true");
         }
         return new DelegatingSslContext(context) {
             @Override
@@ -162,32 +141,8 @@ public final class TlsConnectionGuard {
      * @param onHandshake runs after a successful handshake, before gRPC learns of it
      */
     public void add(Channel channel, Runnable onHandshake) {
+        PeerTrustMonitor.install(channel, files);
         channel.pipeline().addFirst(new HandshakeObserver(onHandshake));
-    }
-
-    /** Checks the connections periodically until the event loops close. */
-    @CanIgnoreReturnValue
-    public Future<?> start(ScheduledExecutorService loops) {
-        return loops.scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS);
-    }
-
-    private void closeOutdated() {
-        TlsMaterial material = files.current();
-        Instant now = material.clock().instant();
-        for (Peer peer : peers.toArray(Peer[]::new)) {
-            String reason = peer.reasonToClose(material, now);
-            if (reason != null && peers.remove(peer)) {
-                Channel channel = peer.context.channel();
-                LOG.debug("closing the connection from {}: {}", channel.remoteAddress(), reason);
-                channel.close(); // gRPC sends GOAWAY, and waits for the open calls
-                closeAfterGrace(peer.context);
-            }
-        }
-    }
-
-    /** Closes the socket directly, because gRPC would wait for long-lived streams. */
-    private static void closeAfterGrace(ChannelHandlerContext context) {
-        context.executor().schedule(() -> context.close(), GRACE.toNanos(), TimeUnit.NANOSECONDS);
     }
 
     private void reportRejection(Channel channel, String reason) {
@@ -247,37 +202,6 @@ public final class TlsConnectionGuard {
         }
     }
 
-    /** A connection with a client certificate. */
-    private static final class Peer {
-        private final ChannelHandlerContext context;
-        private final X509Certificate[] chain;
-        private final Instant closeAt;
-        private @Nullable List<X509Certificate> verifiedWith; // owned by closeOutdated
-
-        Peer(ChannelHandlerContext context, X509Certificate[] chain, Instant now) {
-            this.context = context;
-            this.chain = chain;
-            Instant expiry = chain[0].getNotAfter().toInstant();
-            Instant early = expiry.minus(EXPIRY_MARGIN);
-            this.closeAt = now.isBefore(early) ? early : expiry;
-        }
-
-        @Nullable String reasonToClose(TlsMaterial material, Instant now) {
-            if (now.isAfter(closeAt)) {
-                return "its certificate expires";
-            }
-            if (!material.authorities().equals(verifiedWith)) {
-                try {
-                    material.trustManager().checkClientTrusted(chain, "UNKNOWN");
-                } catch (CertificateException e) {
-                    return "its certificate is no longer trusted";
-                }
-            }
-            verifiedWith = material.authorities();
-            return null;
-        }
-    }
-
     /** Inspects the first bytes of a connection, before gRPC's TLS handler receives them. */
     private final class HandshakeObserver extends ChannelInboundHandlerAdapter {
         private final Runnable onHandshake;
@@ -311,7 +235,7 @@ public final class TlsConnectionGuard {
         private void rejectPlaintext(ChannelHandlerContext context) {
             reportRejection(context.channel(), "the peer does not use TLS");
             context.writeAndFlush(Unpooled.wrappedBuffer(TlsFailure.alertForPlaintext()));
-            closeAfterGrace(context);
+            PeerTrustMonitor.closeAfterGrace(context);
         }
 
         private void observeHandshake(ChannelHandlerContext context) {
@@ -322,7 +246,6 @@ public final class TlsConnectionGuard {
             tls.handshakeFuture()
                     .addListener(handshake -> {
                         if (handshake.isSuccess()) {
-                            register(context, tls.engine());
                             onHandshake.run();
                         } else if (handshake.cause() instanceof SSLException failure) {
                             reportRejection(
@@ -330,23 +253,6 @@ public final class TlsConnectionGuard {
                                     String.valueOf(Throwables.getRootCause(failure).getMessage()));
                         }
                     });
-        }
-
-        private void register(ChannelHandlerContext context, SSLEngine engine) {
-            Peer peer;
-            try {
-                peer =
-                        new Peer(
-                                context,
-                                Arrays.stream(engine.getSession().getPeerCertificates())
-                                        .map(X509Certificate.class::cast)
-                                        .toArray(X509Certificate[]::new),
-                                files.current().clock().instant());
-            } catch (SSLPeerUnverifiedException e) { // the peer has no certificate
-                return;
-            }
-            peers.add(peer);
-            context.channel().closeFuture().addListener(unused -> peers.remove(peer));
         }
     }
 }

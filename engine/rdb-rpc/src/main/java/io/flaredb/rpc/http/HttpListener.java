@@ -1,7 +1,9 @@
 package io.flaredb.rpc.http;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.tls.PeerTrustMonitor;
 import io.flaredb.rpc.CannotListenException;
+import io.flaredb.rpc.connection.TlsConnectionGuard;
 import io.grpc.netty.shaded.io.netty.bootstrap.ServerBootstrap;
 import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
@@ -24,13 +26,14 @@ import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpResponseStatus;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpServerCodec;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.HttpVersion;
 import io.grpc.netty.shaded.io.netty.handler.codec.http.QueryStringDecoder;
+import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolNames;
+import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -41,9 +44,6 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
-import javax.net.ssl.SSLContext;
-import javax.net.ssl.SSLEngine;
-import javax.net.ssl.SSLPeerUnverifiedException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -71,7 +71,8 @@ public final class HttpListener implements AutoCloseable {
     private final EventLoopGroup loop =
             new MultiThreadIoEventLoopGroup(
                     1, new DefaultThreadFactory("http", true), NioIoHandler.newFactory());
-    private final @Nullable SSLContext tls;
+    private final @Nullable TlsConnectionGuard tls;
+    private final @Nullable SslContext tlsContext;
     private final int maxConnections;
     private final Map<String, HttpRoute> routes;
 
@@ -91,10 +92,11 @@ public final class HttpListener implements AutoCloseable {
      */
     public HttpListener(
             HostAndPort address,
-            @Nullable SSLContext tls,
+            @Nullable TlsConnectionGuard tls,
             int maxConnections,
             Map<String, HttpRoute> routes) {
         this.tls = tls;
+        this.tlsContext = tls == null ? null : tls.newContext(ApplicationProtocolNames.HTTP_1_1);
         this.maxConnections = maxConnections;
         this.routes = new TreeMap<>(routes);
         ChannelFuture bound =
@@ -142,11 +144,9 @@ public final class HttpListener implements AutoCloseable {
                         timeout.cancel(false);
                     });
             channel.pipeline().addLast(new InputLimit());
-            if (tls != null) {
-                SSLEngine engine = tls.createSSLEngine();
-                engine.setUseClientMode(false);
-                engine.setWantClientAuth(true);
-                channel.pipeline().addLast(new SslHandler(engine));
+            if (tls != null && tlsContext != null) {
+                tls.add(channel, () -> {});
+                channel.pipeline().addLast(tlsContext.newHandler(channel.alloc()));
             }
             channel.pipeline()
                     .addLast(
@@ -257,16 +257,9 @@ public final class HttpListener implements AutoCloseable {
 
     private static List<X509Certificate> certificates(Channel channel) {
         SslHandler handler = channel.pipeline().get(SslHandler.class);
-        if (handler == null) {
-            return List.of();
-        }
-        try {
-            return Arrays.stream(handler.engine().getSession().getPeerCertificates())
-                    .map(X509Certificate.class::cast)
-                    .toList();
-        } catch (SSLPeerUnverifiedException e) {
-            return List.of();
-        }
+        return handler == null
+                ? List.of()
+                : List.of(PeerTrustMonitor.chainOf(handler.engine().getSession()));
     }
 
     /** The codec omits the body of a response to HEAD. */

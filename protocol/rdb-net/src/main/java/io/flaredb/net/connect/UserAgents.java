@@ -8,9 +8,6 @@ public final class UserAgents {
     /** A connection of another server. With TLS, it also needs a node certificate. */
     public static final String STORE = "flaredb-store";
 
-    /** A client's connection for leases and locks. */
-    public static final String COORDINATION = "flaredb-coordination";
-
     private static final Metadata.Key<String> HEADER =
             Metadata.Key.of("user-agent", Metadata.ASCII_STRING_MARSHALLER);
 

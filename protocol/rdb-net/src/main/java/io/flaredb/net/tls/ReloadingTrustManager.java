@@ -37,39 +37,42 @@ final class ReloadingTrustManager extends X509ExtendedTrustManager {
         } else {
             delegate().checkServerTrusted(chain, authType, engine);
         }
-        requireNode(chain[0]);
+        checkServer(chain);
     }
 
     @Override
     public void checkServerTrusted(X509Certificate[] chain, String authType, Socket socket)
             throws CertificateException {
         delegate().checkServerTrusted(chain, authType, socket);
-        requireNode(chain[0]);
+        checkServer(chain);
     }
 
     @Override
     public void checkServerTrusted(X509Certificate[] chain, String authType)
             throws CertificateException {
         delegate().checkServerTrusted(chain, authType);
-        requireNode(chain[0]);
+        checkServer(chain);
     }
 
     @Override
     public void checkClientTrusted(X509Certificate[] chain, String authType, SSLEngine engine)
             throws CertificateException {
         delegate().checkClientTrusted(chain, authType, engine);
+        files.checkSeparation(chain, false);
     }
 
     @Override
     public void checkClientTrusted(X509Certificate[] chain, String authType, Socket socket)
             throws CertificateException {
         delegate().checkClientTrusted(chain, authType, socket);
+        files.checkSeparation(chain, false);
     }
 
     @Override
     public void checkClientTrusted(X509Certificate[] chain, String authType)
             throws CertificateException {
         delegate().checkClientTrusted(chain, authType);
+        files.checkSeparation(chain, false);
     }
 
     /**
@@ -81,9 +84,10 @@ final class ReloadingTrustManager extends X509ExtendedTrustManager {
         return new X509Certificate[0];
     }
 
-    private void requireNode(X509Certificate server) throws NotANodeException {
-        if (!isNode.test(server)) {
-            throw new NotANodeException(server);
+    private void checkServer(X509Certificate[] chain) throws CertificateException {
+        files.checkSeparation(chain, true);
+        if (!isNode.test(chain[0])) {
+            throw new NotANodeException(chain[0]);
         }
     }
 

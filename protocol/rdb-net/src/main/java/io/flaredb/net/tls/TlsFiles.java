@@ -7,17 +7,25 @@ import io.grpc.TlsServerCredentials;
 import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
+import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.time.InstantSource;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManager;
+import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,14 +33,22 @@ import org.jspecify.annotations.Nullable;
  * key.
  *
  * <p>Every TLS handshake compares the files with the loaded version, so a new connection always
- * uses the newest usable contents. If the files are unusable, for example half-written or a
- * mismatched pair, the previous version stays in use and a warning is logged. There is no thread
- * and nothing to close. Thread-safe.
+ * uses the newest usable contents. A {@link PeerTrustMonitor} does so for open connections. If the
+ * files are unusable, for example half-written or a mismatched pair, the previous version stays in
+ * use and a warning is logged. There is no thread and nothing to close. Thread-safe.
  */
 public final class TlsFiles {
     private static final System.Logger LOG = System.getLogger(TlsFiles.class.getName());
 
+    private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
+    /** The authentication type that TLS 1.3 passes to a trust manager. */
+    private static final String TLS_1_3 = "UNKNOWN";
+
     private final List<Path> paths;
+    private final List<TlsFiles> separated = new CopyOnWriteArrayList<>();
+    private final AtomicBoolean isPolling = new AtomicBoolean();
+    private volatile long readAtNanos = System.nanoTime();
     private Consumer<TlsMaterial> check; // guarded by this
     private final ReloadingKeyManager keyManager = new ReloadingKeyManager(this::reload);
     private final ReloadingTrustManager trustManager =
@@ -139,19 +155,28 @@ public final class TlsFiles {
 
     /** Returns the files whose {@link #serverCredentials} these are, or null. */
     public static @Nullable TlsFiles sourceOf(TlsServerCredentials credentials) {
-        List<TrustManager> managers = credentials.getTrustManagers();
+        return sourceOf(credentials.getTrustManagers());
+    }
+
+    /** Returns the files whose {@link #channelCredentials} these are, or null. */
+    public static @Nullable TlsFiles sourceOf(ChannelCredentials credentials) {
+        return credentials instanceof TlsChannelCredentials tls
+                ? sourceOf(tls.getTrustManagers())
+                : null;
+    }
+
+    private static @Nullable TlsFiles sourceOf(@Nullable List<TrustManager> managers) {
         return managers != null && managers.get(0) instanceof ReloadingTrustManager manager
                 ? manager.files()
                 : null;
     }
 
-    /** Returns a new context for an HTTPS server or client. */
+    /** Returns a new context for an HTTPS client. A server needs a {@link PeerTrustMonitor} too. */
     public SSLContext sslContext() {
         try {
             SSLContext context = SSLContext.getInstance("TLS");
             context.init(new KeyManager[] {keyManager}, new TrustManager[] {trustManager}, null);
             // A resumed session keeps the certificates of its first handshake.
-            context.getServerSessionContext().setSessionTimeout(1);
             context.getClientSessionContext().setSessionTimeout(1);
             return context;
         } catch (GeneralSecurityException e) {
@@ -164,6 +189,80 @@ public final class TlsFiles {
         check = check.andThen(further);
     }
 
+    /**
+     * Makes these files and the others reject every chain that is valid only through a CA of the
+     * other side. One CA may have issued the other without either side's files showing it.
+     */
+    public void separateFrom(TlsFiles other) {
+        separated.add(other);
+        other.separated.add(this);
+    }
+
+    /** Returns the versions on which the result of {@link #verify} depends. */
+    List<TlsMaterial> trustVersions() {
+        return Stream.concat(Stream.of(this), separated.stream()).map(TlsFiles::current).toList();
+    }
+
+    /** Verifies a peer's chain, but not its host name, with the versions in use. */
+    void verify(X509Certificate[] chain, boolean isServer) throws CertificateException {
+        verifyPath(chain, isServer);
+        checkSeparation(chain, isServer);
+    }
+
+    /**
+     * Checks that a trusted chain needs no CA of the {@linkplain #separateFrom separated files}.
+     * The peer chooses the order and may add certificates, so this verifies the chain without those
+     * CAs instead of inspecting it.
+     */
+    void checkSeparation(X509Certificate[] chain, boolean isServer) throws CertificateException {
+        List<CaFamily> families = separated.stream().map(other -> other.current.family()).toList();
+        Predicate<X509Certificate> isForeign =
+                each -> families.stream().anyMatch(family -> family.contains(each));
+        X509Certificate foreign = Arrays.stream(chain).filter(isForeign).findFirst().orElse(null);
+        if (foreign == null) {
+            return;
+        }
+        CertificateException rejection =
+                new CertificateException(
+                        "its chain passes through the CA '%s', which belongs to another port; use a certificate from this port's CA"
+                                .formatted(foreign.getSubjectX500Principal()));
+        if (isForeign.test(chain[0])) {
+            throw rejection;
+        }
+        try {
+            verifyPath(
+                    Arrays.stream(chain).filter(isForeign.negate()).toArray(X509Certificate[]::new),
+                    isServer);
+        } catch (CertificateException e) {
+            rejection.addSuppressed(e); // not a cause, because the log shows only the root cause
+            throw rejection;
+        }
+    }
+
+    private void verifyPath(X509Certificate[] chain, boolean isServer) throws CertificateException {
+        X509TrustManager verifier = current.trustManager();
+        if (isServer) {
+            verifier.checkServerTrusted(chain, TLS_1_3);
+        } else {
+            verifier.checkClientTrusted(chain, TLS_1_3);
+        }
+    }
+
+    /** Reloads the files unless they have just been read. Does not block. */
+    void reloadInBackground() {
+        if (System.nanoTime() - readAtNanos > POLL_INTERVAL_NANOS
+                && isPolling.compareAndSet(false, true)) {
+            ForkJoinPool.commonPool()
+                    .execute(() -> {
+                        try {
+                            var unused = reload();
+                        } finally {
+                            isPolling.set(false);
+                        }
+                    });
+        }
+    }
+
     /** Returns the version in use, without reading the files. */
     public TlsMaterial current() {
         return current;
@@ -171,6 +270,7 @@ public final class TlsFiles {
 
     /** Reads the files, loads them if they have changed, and returns the version in use. */
     public synchronized TlsMaterial reload() {
+        readAtNanos = System.nanoTime();
         try {
             List<PemFile> files = read();
             if (!files.equals(current.files())) {

@@ -17,13 +17,14 @@ import org.jspecify.annotations.Nullable;
 
 /** One parsed version of the files of a {@link TlsFiles}. Immutable. */
 public final class TlsMaterial {
-    private static final long MAX_IGNORED_SKEW_MILLIS = 1_000;
+    static final long MAX_IGNORED_SKEW_MILLIS = 1_000;
 
     private final InstantSource clock;
     private final boolean isClient;
     private final List<PemFile> files;
     private final List<X509Certificate> authorities;
     private final List<X509Certificate> chain;
+    private final CaFamily family;
     private final @Nullable PrivateKey key;
     private final X509ExtendedTrustManager trustManager;
 
@@ -43,6 +44,7 @@ public final class TlsMaterial {
             }
             CertificateRequirements.checkIssuers(files.get(1).path(), chain, authorities);
         }
+        this.family = new CaFamily(authorities, chain);
         this.key = files.size() > 1 ? files.get(2).privateKeyOf(files.get(1)) : null;
         this.trustManager = trustManagerAt(null);
     }
@@ -71,6 +73,10 @@ public final class TlsMaterial {
     /** Returns the clock by which certificates expire. */
     public InstantSource clock() {
         return clock;
+    }
+
+    CaFamily family() {
+        return family;
     }
 
     @Nullable PrivateKey key() {

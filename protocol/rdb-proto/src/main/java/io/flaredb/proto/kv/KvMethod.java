@@ -183,6 +183,14 @@ public final class KvMethod<Q, R> {
                             BatchResponse::getCasGet,
                             BatchResponse.Builder::setCasGet));
 
+    public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET_VERSION =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getCasGetVersionMethod(),
+                    CasGetRequest::getContext,
+                    CasGetResponse::hasRegionError,
+                    CasGetResponse::getRegionError);
+
     public static final KvMethod<CasScanRequest, CasScanResponse> CAS_SCAN =
             define(
                     Kind.READ,

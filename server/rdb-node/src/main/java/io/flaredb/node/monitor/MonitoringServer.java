@@ -4,6 +4,7 @@ import io.flaredb.console.WebConsole;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.CannotListenException;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.connection.TlsConnectionGuard;
 import io.flaredb.rpc.http.HttpCall;
 import io.flaredb.rpc.http.HttpListener;
 import io.flaredb.rpc.http.HttpReply;
@@ -15,7 +16,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
 /** Serves the probes, the metrics and the web console of this process over HTTP. Thread-safe. */
@@ -43,14 +43,13 @@ public final class MonitoringServer implements AutoCloseable {
             HostAndPort address,
             int attempts,
             ServerEnvironment base,
-            @Nullable SSLContext tls,
             @Nullable Set<String> consoleHosts) {
         ServerEnvironment monitored =
                 base.withMeterRegistry(metrics.registry()).withReadiness(readiness);
         console = consoleHosts == null ? null : new WebConsole(monitored, consoleHosts);
         environment = console == null ? monitored : monitored.withStatuses(console.statuses());
         try {
-            listener = listen(address, attempts, tls);
+            listener = listen(address, attempts);
         } catch (RuntimeException e) {
             metrics.close();
             throw e;
@@ -81,7 +80,10 @@ public final class MonitoringServer implements AutoCloseable {
         return metrics.scrape();
     }
 
-    private HttpListener listen(HostAndPort first, int attempts, @Nullable SSLContext tls) {
+    private HttpListener listen(HostAndPort first, int attempts) {
+        TlsConnectionGuard tls =
+                TlsConnectionGuard.of(
+                        environment.serverCredentials(), environment.accessControl().audit());
         int maxConnections =
                 Math.clamp(
                         OpenFileLimits.ofThisProcess().process() / DESCRIPTORS_PER_CONNECTION,

@@ -29,6 +29,7 @@ import io.grpc.Status;
 import io.micrometer.core.instrument.Counter;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -43,9 +44,9 @@ import org.jspecify.annotations.Nullable;
  * Makes the requests of clients wait at a store's ports while the cluster is busy. Thread-safe.
  *
  * <p>Each method has its own {@link AdmissionQueue}, so a flood of puts delays no lease renewal.
- * Large requests, and the connections for leases and locks, have separate queues too. A request of
- * another store does not wait: it has been admitted there, and two stores could otherwise wait for
- * each other.
+ * Large requests have separate queues too, and so do each user's renewals and lock confirmations. A
+ * request of another store does not wait: it has been admitted there, and two stores could
+ * otherwise wait for each other. With TLS, nothing that a caller merely claims selects a queue.
  */
 public final class AdmissionControl implements AutoCloseable {
     /** About 120 small requests. */
@@ -79,12 +80,22 @@ public final class AdmissionControl implements AutoCloseable {
                                     method -> method.descriptor().getFullMethodName(),
                                     method -> method));
 
-    private record QueueKey(
-            MethodDescriptor<?, ?> method, boolean isCoordination, boolean isLarge) {}
+    /**
+     * The methods that keep leases and locks. They carry no values, so bulk work cannot use them.
+     */
+    private static final Set<KvMethod<?, ?>> URGENT =
+            Set.of(KvMethod.LEASE_KEEP_ALIVE, KvMethod.CAS_GET_VERSION);
+
+    /**
+     * @param user empty unless the method is urgent. Only administrators create users, which bounds
+     *     the queues.
+     */
+    private record QueueKey(MethodDescriptor<?, ?> method, String user, boolean isLarge) {}
 
     private final Map<QueueKey, AdmissionQueue> queues = new ConcurrentHashMap<>();
     private final AtomicInteger heldCalls = new AtomicInteger();
     private final EventLoops loops;
+    private final boolean authenticates;
     private final LongSupplier nanoClock;
     private final MetricGroup metrics;
     private final ServerCondition condition;
@@ -99,6 +110,7 @@ public final class AdmissionControl implements AutoCloseable {
     public AdmissionControl(EventLoops loops, ServerEnvironment environment, RequestErrors errors) {
         this.errors = errors;
         this.loops = loops;
+        this.authenticates = environment.accessControl().isEnabled();
         this.condition = environment.condition();
         this.nanoClock = environment.clock().monotonicClock();
         this.metrics = environment.newMetricGroup();
@@ -130,13 +142,10 @@ public final class AdmissionControl implements AutoCloseable {
                     @Override
                     public <Q, R> ServerCall.Listener<Q> interceptCall(
                             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
-                        String agent = UserAgents.of(headers);
-                        if (agent.startsWith(UserAgents.STORE)
-                                && CallerIdentity.current().kind() != CallerIdentity.Kind.USER) {
+                        if (isFromStore(headers)) {
                             return next.startCall(call, headers);
                         }
-                        Entrance entrance =
-                                new Entrance(call, agent.startsWith(UserAgents.COORDINATION));
+                        Entrance entrance = new Entrance(call);
                         return call.getMethodDescriptor().getType()
                                         == MethodDescriptor.MethodType.UNARY
                                 ? new GuardedCall<>(
@@ -152,6 +161,17 @@ public final class AdmissionControl implements AutoCloseable {
                     }
                 };
         return () -> ServerInterceptors.intercept(service, interceptor);
+    }
+
+    /** A node's certificate may also serve a tool, whose requests no store has admitted. */
+    private boolean isFromStore(Metadata headers) {
+        return UserAgents.of(headers).startsWith(UserAgents.STORE)
+                && (!authenticates || CallerIdentity.current().kind() == CallerIdentity.Kind.NODE);
+    }
+
+    private static boolean isUrgent(MethodDescriptor<?, ?> method) {
+        KvMethod<?, ?> known = KV_METHODS.get(method.getFullMethodName());
+        return known != null && URGENT.contains(known);
     }
 
     /** Returns the entrance of the current stream, or null if its messages need no admission. */
@@ -180,9 +200,7 @@ public final class AdmissionControl implements AutoCloseable {
     }
 
     private AdmissionQueue newQueue(QueueKey key) {
-        boolean isUrgent =
-                key.isCoordination()
-                        || key.method().getFullMethodName().endsWith("/LeaseKeepAlive");
+        boolean isUrgent = isUrgent(key.method());
         // The admitted requests must fit into the budgets behind the queue.
         long maxBytes = HeapBudget.FORWARDED_REQUESTS.bytes() / 4;
         return new AdmissionQueue(
@@ -199,20 +217,21 @@ public final class AdmissionControl implements AutoCloseable {
     /** Selects the queue for each message of one call. Confined to the call's event loop. */
     public final class Entrance {
         private final ServerCall<?, ?> call;
-        private final boolean isCoordination;
+        private final String user;
         private final AdmissionQueue smallRequests;
         private final InboundCall inbound = InboundCall.current();
         private final Executor loop = loops.current();
 
-        private Entrance(ServerCall<?, ?> call, boolean isCoordination) {
+        private Entrance(ServerCall<?, ?> call) {
             this.call = call;
-            this.isCoordination = isCoordination;
+            this.user =
+                    isUrgent(call.getMethodDescriptor()) ? CallerIdentity.current().userName() : "";
             this.smallRequests = queue(false);
         }
 
         private AdmissionQueue queue(boolean isLarge) {
             return queues.computeIfAbsent(
-                    new QueueKey(call.getMethodDescriptor(), isCoordination, isLarge),
+                    new QueueKey(call.getMethodDescriptor(), user, isLarge),
                     AdmissionControl.this::newQueue);
         }
 

@@ -57,6 +57,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 
 /**
  * The table of key-value operations. Each entry validates a request and returns a {@link
@@ -106,6 +107,7 @@ final class KvOperations {
         register(KvMethod.CAS_PUT, this::casPut);
         register(KvMethod.CAS_INCREMENT, this::casIncrement);
         register(KvMethod.CAS_GET, this::casGet);
+        register(KvMethod.CAS_GET_VERSION, this::casGetVersion);
         register(KvMethod.CAS_SCAN, this::casScan);
         register(KvMethod.CAS_BATCH_GET, this::casBatchGet);
 
@@ -283,29 +285,40 @@ final class KvOperations {
                 (result, unused) -> ResponseMapper.casIncrement(result));
     }
 
-    private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
+    private Read<CasGetResponse> casRead(
+            CasGetRequest request, UnaryOperator<CasGetResponse> filter) {
         boolean isLive = request.getContext().getSnapshotTimestamp() == 0;
         Bytes key = KvRequestValidator.key(request.getKey());
-        Read<CasGetResponse> read =
-                new Read<>(
-                        KeyScope.of(key),
-                        key.size(),
-                        region -> {
-                            CasValue value = isLive ? engine.getVersionedFromMemory(key) : null;
-                            return value == null
-                                    ? null
-                                    : ResponseMapper.casGet(value, region.clock()::nowMillis);
-                        },
-                        source.bind(
-                                request.getContext(),
-                                (data, unused, time) ->
-                                        ResponseMapper.casGet(data.getVersioned(key), time)),
-                        Footprint.reading(List.of(key)));
+        return new Read<>(
+                KeyScope.of(key),
+                key.size(),
+                region -> {
+                    CasValue value = isLive ? engine.getVersionedFromMemory(key) : null;
+                    return value == null
+                            ? null
+                            : filter.apply(ResponseMapper.casGet(value, region.clock()::nowMillis));
+                },
+                source.bind(
+                        request.getContext(),
+                        (data, unused, time) ->
+                                filter.apply(ResponseMapper.casGet(data.getVersioned(key), time))),
+                Footprint.reading(List.of(key)));
+    }
+
+    private KvOperation<CasGetResponse> casGetVersion(CasGetRequest request) {
+        if (request.hasReservation()) {
+            throw new IllegalArgumentException("CasGetVersion allows no reservation; use CasGet");
+        }
+        return casRead(request, response -> response.toBuilder().clearValue().build());
+    }
+
+    private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
+        Read<CasGetResponse> read = casRead(request, UnaryOperator.identity());
         if (!request.hasReservation()) {
             return read;
         }
         return new KvOperation.Reserve<>(
-                key,
+                KvRequestValidator.key(request.getKey()),
                 KvRequestValidator.reservation(request.getReservation(), request.getContext()),
                 read,
                 CasGetResponse.newBuilder().setNotGranted(true).build());

@@ -267,6 +267,7 @@ final class ReadHandler {
         // Lock holders and lease checks depend on these reads, whose responses are usually small.
         boolean isEssential =
                 request.method() == KvMethod.CAS_GET
+                        || request.method() == KvMethod.CAS_GET_VERSION
                         || request.method() == KvMethod.LEASE_GET
                         || request.method() == KvMethod.EXTENSION_GET;
         boolean hasCapacity = request.context().hasResponseCapacity();

@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.UserAgents;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
@@ -14,20 +16,30 @@ import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.InboundCall;
 import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.rpc.KvService;
 import io.flaredb.server.traffic.RequestErrors;
+import io.grpc.BindableService;
 import io.grpc.Context;
+import io.grpc.Contexts;
 import io.grpc.Deadline;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.ServerInterceptors;
 import io.grpc.stub.StreamObserver;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
@@ -49,6 +61,7 @@ class AdmissionControlTest {
 
     private final AtomicLong nanos = new AtomicLong();
     private final AtomicInteger decodedPuts = new AtomicInteger();
+    private final AtomicInteger confirmations = new AtomicInteger();
     private final CompletableFuture<Boolean> gate = new CompletableFuture<>();
     private final List<ManagedChannel> channels = new ArrayList<>();
     private final List<Deadline> deadlines = new CopyOnWriteArrayList<>();
@@ -61,7 +74,7 @@ class AdmissionControlTest {
             RpcServer.start(
                     HostAndPort.parse("127.0.0.1:0"),
                     environment,
-                    List.of(admission.guard(new SlowPuts(), KvService.OVERLOADED)),
+                    List.of(withUsers(admission.guard(new SlowPuts(), KvService.OVERLOADED))),
                     Duration.ZERO,
                     loops);
     private final FlareKvGrpc.FlareKvFutureStub flooder = connect("flooder");
@@ -76,6 +89,11 @@ class AdmissionControlTest {
                 out.onNext(RawPutResponse.getDefaultInstance());
                 out.onCompleted();
             });
+        }
+
+        @Override
+        public void casGetVersion(CasGetRequest request, StreamObserver<CasGetResponse> out) {
+            confirmations.incrementAndGet(); // and never completes
         }
 
         @Override
@@ -111,10 +129,54 @@ class AdmissionControlTest {
     }
 
     @Test
-    void callsOfOtherStoresAndOfLockHoldersPass() {
+    void callsOfOtherStoresPass() {
         put(connect(UserAgents.STORE), 300);
-        put(connect(UserAgents.COORDINATION), 1_000);
-        await().until(() -> decodedPuts.get() == 1_300 + LIMIT);
+        await().until(() -> decodedPuts.get() == 300 + LIMIT);
+    }
+
+    @Test
+    void userAgentOfAClientGivesNoPriority() {
+        put(connect("flaredb-coordination"), 1_000);
+        await().until(() -> decodedPuts.get() + admission.waitingCount() == flood.size() + 1_000);
+        assertThat(decodedPuts).hasValueLessThan(2 * LIMIT);
+    }
+
+    @Test
+    void eachUserHasItsOwnCapacityForThousandsOfLocks() {
+        var mallory = connect("user:mallory");
+        for (int i = 0; i < 2_100; i++) {
+            var unused = mallory.casGetVersion(CasGetRequest.getDefaultInstance());
+        }
+        await().atMost(TIMEOUT)
+                .until(() ->
+                        confirmations.get() >= 2_000
+                                && admission.waitingCount() > flood.size() - LIMIT);
+
+        var alice = connect("user:alice");
+        for (int i = 0; i < 1_000; i++) {
+            var unused = alice.casGetVersion(CasGetRequest.getDefaultInstance());
+        }
+        await().atMost(TIMEOUT).until(() -> confirmations.get() >= 3_000);
+    }
+
+    @Test
+    void anonymousCallerOfASecuredPortCannotPoseAsAStore() {
+        EventLoops ownLoops = new EventLoops(); // a server closes its loops
+        var secured =
+                new AdmissionControl(
+                        ownLoops,
+                        environment.withAccessControl(AccessControl.enabled(Set.of(), () -> 0)),
+                        errors);
+        try (RpcServer port =
+                RpcServer.start(
+                        HostAndPort.parse("127.0.0.1:0"),
+                        environment,
+                        List.of(secured.guard(new SlowPuts(), KvService.OVERLOADED)),
+                        Duration.ZERO,
+                        ownLoops)) {
+            put(connect(port, UserAgents.STORE), LIMIT + 1);
+            await().until(() -> secured.waitingCount() == 1);
+        }
     }
 
     @Test
@@ -134,7 +196,7 @@ class AdmissionControlTest {
 
     @Test
     void aCallThatTimesOutCountsAsFailed() {
-        put(connect(UserAgents.COORDINATION).withDeadlineAfter(Duration.ofSeconds(3)), 1);
+        put(connect("other").withDeadlineAfter(Duration.ofSeconds(3)), 1);
         await().atMost(TIMEOUT).until(() -> errors.failed() == 1);
     }
 
@@ -157,9 +219,32 @@ class AdmissionControlTest {
     }
 
     private FlareKvGrpc.FlareKvFutureStub connect(String userAgent) {
+        return connect(server, userAgent);
+    }
+
+    /** Stands in for authentication: the user agent {@code user:NAME} identifies a user. */
+    private static BindableService withUsers(BindableService service) {
+        ServerInterceptor interceptor =
+                new ServerInterceptor() {
+                    @Override
+                    public <Q, R> ServerCall.Listener<Q> interceptCall(
+                            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+                        String agent = UserAgents.of(headers);
+                        CallerIdentity caller =
+                                agent.startsWith("user:")
+                                        ? CallerIdentity.user(agent)
+                                        : CallerIdentity.ANONYMOUS;
+                        return Contexts.interceptCall(
+                                caller.attachTo(Context.current()), call, headers, next);
+                    }
+                };
+        return () -> ServerInterceptors.intercept(service, interceptor);
+    }
+
+    private FlareKvGrpc.FlareKvFutureStub connect(RpcServer port, String userAgent) {
         channels.add(
                 Grpc.newChannelBuilder(
-                                server.address().toString(), InsecureChannelCredentials.create())
+                                port.address().toString(), InsecureChannelCredentials.create())
                         .userAgent(userAgent)
                         .build());
         return FlareKvGrpc.newFutureStub(channels.getLast());

@@ -96,6 +96,10 @@ class KvServiceTest {
         assertThat(conflict.getConflict().getCurrentVersion()).isEqualTo(2);
         assertThat(conflict.getConflict().getCurrentValue()).isEqualTo(bytes("two"));
         CasGetResponse found = casGet();
+        assertThat(
+                        kv.casGetVersion(
+                                CasGetRequest.newBuilder().setContext(context).setKey(KEY).build()))
+                .isEqualTo(found.toBuilder().clearValue().build());
         assertThat(found.getVersion()).isEqualTo(2);
         assertThat(found.getValue()).isEqualTo(bytes("two"));
 

@@ -208,10 +208,20 @@ public final class AsyncCasClient implements AsyncCasKv {
                 });
     }
 
+    /** Reads a valid key, but returns an empty value. An overloaded store prefers this read. */
+    public CompletableFuture<Optional<VersionedValue>> getVersion(Bytes key) {
+        return runner.start("cas_get", deadline -> read(KvMethod.CAS_GET_VERSION, key, deadline));
+    }
+
     /** Reads a valid key as part of another operation. */
     public CompletableFuture<Optional<VersionedValue>> read(Bytes key, Deadline deadline) {
+        return read(KvMethod.CAS_GET, key, deadline);
+    }
+
+    private CompletableFuture<Optional<VersionedValue>> read(
+            KvMethod<CasGetRequest, CasGetResponse> method, Bytes key, Deadline deadline) {
         return kv.read(
-                KvMethod.CAS_GET,
+                method,
                 key,
                 region -> getRequest(region, key).build(),
                 (region, response) -> KvMessageMapper.toValue(response),

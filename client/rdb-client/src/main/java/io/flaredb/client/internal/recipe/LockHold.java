@@ -109,7 +109,7 @@ final class LockHold implements Leadership, LockManager.Contender {
     CompletableFuture<Boolean> readKey() {
         long expected = token;
         return manager.cas
-                .get(keys.name())
+                .getVersion(keys.name())
                 .thenApply(holder -> {
                     if (holder.isEmpty() || holder.get().version() != expected) {
                         manager.loop.execute(() -> versionEnded(expected));

@@ -1,7 +1,7 @@
 package io.flaredb.client.internal.recipe;
 
-import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.internal.concurrent.CallbackPool;
+import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.net.flow.Timer;
@@ -30,7 +30,7 @@ final class LockManager {
         void onClientClosed();
     }
 
-    final AsyncCasKv cas;
+    final AsyncCasClient cas;
     final CoordinationLoop loop;
     final LeasePool leases;
 
@@ -51,7 +51,7 @@ final class LockManager {
     private boolean closed;
 
     LockManager(
-            AsyncCasKv cas,
+            AsyncCasClient cas,
             AsyncLeaseClient leases,
             AsyncWatches watches,
             Timer timer,

@@ -1,9 +1,9 @@
 package io.flaredb.client.internal.recipe;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.AsyncElection;
@@ -37,7 +37,7 @@ public final class RecipeClient implements Recipes {
      * @param lockWatches serves locks and registrations, whose listeners never block
      */
     public RecipeClient(
-            AsyncCasKv cas,
+            AsyncCasClient cas,
             AsyncLeaseClient leases,
             AsyncWatches watches,
             AsyncWatches lockWatches,

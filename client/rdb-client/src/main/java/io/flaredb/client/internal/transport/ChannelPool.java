@@ -4,9 +4,10 @@ import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.net.connect.IdleRaceInterceptor;
 import io.flaredb.net.connect.PeerMarker;
-import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.tls.PeerTrustMonitor;
+import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
@@ -92,7 +93,6 @@ public final class ChannelPool implements AutoCloseable {
     private final Duration idleTimeout;
     private volatile @Nullable RelaySelector routes; // null if all connections are direct
     private volatile boolean isForHeartbeats;
-    private volatile boolean isForCoordination;
     private volatile boolean closed;
 
     private record Connection(
@@ -171,15 +171,6 @@ public final class ChannelPool implements AutoCloseable {
     public static ChannelPool forHeartbeats(ClientIdentity identity) {
         ChannelPool pool = new ChannelPool(identity, IDLE_TIMEOUT, 1);
         pool.isForHeartbeats = true;
-        return pool;
-    }
-
-    /**
-     * Creates a pool whose requests do not wait behind other requests of clients at a busy store.
-     */
-    static ChannelPool forCoordination(ClientIdentity identity, MonitoredLoops loops) {
-        ChannelPool pool = new ChannelPool(identity, loops);
-        pool.isForCoordination = true;
         return pool;
     }
 
@@ -298,16 +289,17 @@ public final class ChannelPool implements AutoCloseable {
         if (relay == null) {
             resolver.install(builder);
         }
+        TlsFiles tls = TlsFiles.sourceOf(identity.credentials());
         builder.eventLoopGroup(loop)
-                .userAgent(
-                        isForCoordination && identity.userAgent() == null
-                                ? UserAgents.COORDINATION
-                                : identity.userAgent())
+                .userAgent(identity.userAgent())
                 .channelFactory(() -> {
                     Channel socket =
                             relay == null
                                     ? new NioSocketChannel()
                                     : newTunnel(address, loop, relay, relayChannel);
+                    if (tls != null) {
+                        PeerTrustMonitor.install(socket, tls);
+                    }
                     socket.pipeline()
                             .addFirst(activity.newSocketObserver(), progress.newSocketObserver());
                     return socket;

@@ -102,7 +102,7 @@ public final class ClientThreads implements AutoCloseable {
     }
 
     public ChannelPool newCoordinationPool(ClientIdentity identity) {
-        return ChannelPool.forCoordination(identity, group.coordination);
+        return new ChannelPool(identity, group.coordination);
     }
 
     public ChannelPool newProbePool(ClientIdentity identity) {
