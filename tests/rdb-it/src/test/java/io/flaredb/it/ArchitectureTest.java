@@ -348,6 +348,22 @@ class ArchitectureTest {
                 .check(product);
     }
 
+    /**
+     * A Raft snapshot replaces the table. The exceptions use it at once: a read ends with {@code
+     * checkDataUnchanged}, and the state machine checks the locks of a split or merge again.
+     */
+    @Test
+    void leadersObtainTheTransactionTableWithTheirTenure() {
+        noClasses()
+                .that()
+                .haveNameNotMatching(
+                        ".*[.](LeaderTenure|RegionStateMachine|ReadHandler[$]CheckedRead"
+                                + "|RestoreOperations|TransactionOperations|RangeProcedure)")
+                .should()
+                .callMethod("io.flaredb.kv.apply.KvStateMachine", "transactions")
+                .check(product);
+    }
+
     /** The command line only logs the size of the heap. */
     @Test
     void oneClassDividesTheHeap() {

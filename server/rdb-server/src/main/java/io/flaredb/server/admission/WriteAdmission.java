@@ -6,6 +6,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.restore.RestorePhase;
 import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -39,8 +40,8 @@ public final class WriteAdmission {
     }
 
     /**
-     * Proposes a client command. Never blocks. The caller must have checked that the region
-     * contains the command's keys at {@code epochVersion}.
+     * Proposes a client command. Never blocks. The caller must have checked that the tenure's range
+     * contains the command's keys.
      *
      * @param executor submits the proposal and completes the future. Commands that are queued
      *     before it runs share one log entry.
@@ -54,12 +55,12 @@ public final class WriteAdmission {
      *     or admission is closed; StoreNotWritable, if too many followers have full disks
      */
     public <R> CompletableFuture<R> propose(
-            RegionPeer region,
+            LeaderTenure tenure,
             RaftCommand.ClientCommand command,
-            long epochVersion,
             Executor executor,
             @Nullable Duration remaining,
             Function<ApplyResult, R> toResult) {
+        RegionPeer region = tenure.peer();
         if (region.isRestoring() && !isAllowedDuringRestore(command)) {
             region.checkNotRestoring();
         }
@@ -81,7 +82,7 @@ public final class WriteAdmission {
         return region.proposer()
                 .propose(
                         command,
-                        epochVersion,
+                        tenure,
                         executor,
                         gate,
                         () -> reserved.release(sizeBytes),

@@ -186,6 +186,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     @Override
     public void onSnapshotInstalled(byte[] installed) {
         resetClockToStoredTime();
+        loadTransactions();
         descriptorHolder.installDescriptor(installed);
     }
 

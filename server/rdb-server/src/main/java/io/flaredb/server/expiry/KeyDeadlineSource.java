@@ -77,8 +77,7 @@ public final class KeyDeadlineSource implements DeadlineSource {
     @Override
     public CompletableFuture<ApplyResult> propose(
             LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
-        return lockWaits.expire(
-                tenure.peer().stateMachine().transactions(), keys, () -> tenure.propose(command));
+        return lockWaits.expire(tenure.transactions(), keys, () -> tenure.propose(command));
     }
 
     @Override

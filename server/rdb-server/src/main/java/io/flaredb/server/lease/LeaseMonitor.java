@@ -151,7 +151,8 @@ public final class LeaseMonitor implements AutoCloseable {
 
     /**
      * Checks the leases that a write names, and then proposes the write. A {@link #release} of
-     * these leases waits for the write, so a revocation cannot miss its key.
+     * these leases waits for the write, so a revocation cannot miss its key. A release on another
+     * leader does not wait, so the write must be proposed in the tenure in which it was checked.
      *
      * @param leaseIds the leases of other regions; the state machine checks those of its own
      * @param propose receives null to propose {@code command}, or the command that replaces it
@@ -186,13 +187,15 @@ public final class LeaseMonitor implements AutoCloseable {
     }
 
     /**
-     * Deletes the keys of a lease from a region, if the lease has ended.
+     * Deletes the keys of a lease from a region, if the lease has ended. The result holds only if
+     * the tenure is still current afterwards.
      *
      * @return false if the deletion is still running after one second. Fails with ServerIsBusy.
      * @throws RegionException ServerIsBusy, if too many requests are waiting
      */
     public CompletableFuture<Boolean> release(
-            RegionPeer region, Bytes leaseId, Consistency consistency) {
+            LeaderTenure tenure, Bytes leaseId, Consistency consistency) {
+        RegionPeer region = tenure.peer();
         reserve(0);
         CompletableFuture<?>[] writes =
                 attaching.stream()
@@ -204,10 +207,10 @@ public final class LeaseMonitor implements AutoCloseable {
                         unused -> region.readIndex(consistency)) // a deposed leader would miss keys
                 .thenCompose(unused -> {
                     AttachmentCleaner cleaner = currentCleaner(region);
-                    if (cleaner == null) {
-                        throw RegionErrors.notLeader(region, region.state().leader());
+                    if (cleaner == null || cleaner.tenure() != tenure) {
+                        throw tenure.endedError();
                     }
-                    TransactionTable transactions = region.stateMachine().transactions();
+                    TransactionTable transactions = tenure.transactions();
                     transactions.checkNotAttaching(leaseId);
                     return cleaner.release(leaseId)
                             .thenRun(() -> transactions.checkNoDeferredExpiry(leaseId));

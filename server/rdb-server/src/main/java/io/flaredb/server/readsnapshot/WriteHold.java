@@ -82,7 +82,7 @@ final class WriteHold {
     }
 
     private Stream<UUID> writers(LeaderTenure tenure) {
-        return tenure.peer().stateMachine().transactions().parts().stream()
+        return tenure.transactions().parts().stream()
                 .filter(part -> part.footprint().writtenKeys().stream().anyMatch(range::contains))
                 .map(part -> part.command().id());
     }
@@ -148,7 +148,7 @@ final class WriteHold {
         RegionPeer region = tenure.peer();
         tenure.checkIsCurrent();
         SnapshotParticipant.checkSpace(region, cut);
-        return tenure.proposeCut(cut)
+        return tenure.propose(cut)
                 .thenRun(() -> {
                     region.checkNotRestoring();
                     if (region.pins().find(cut.timestamp()) == null) {

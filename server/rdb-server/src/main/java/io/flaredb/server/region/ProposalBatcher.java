@@ -12,7 +12,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Function;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,16 +22,18 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Batching adds no delay: a single command is proposed immediately. If several regions are
  * receiving writes, each accumulates commands until {@link ProposalLimiter} schedules it.
+ *
+ * @param <T> the tenure in which a command was validated
  */
-final class ProposalBatcher {
+final class ProposalBatcher<T> {
     private static final int MAX_COMMANDS = 512;
 
     /** The size limit of a batch. A single command may exceed it. */
     private static final int MAX_BYTES = 128 * 1024;
 
-    private final Function<RaftCommand, CompletableFuture<ApplyResult>> group;
+    private final BiFunction<T, RaftCommand, CompletableFuture<ApplyResult>> group;
     // bounded by WriteAdmission
-    private final Queue<QueuedCommand> queue = new ConcurrentLinkedQueue<>();
+    private final Queue<QueuedCommand<T>> queue = new ConcurrentLinkedQueue<>();
     private final AtomicBoolean drainScheduled = new AtomicBoolean();
     private final AtomicBoolean deferredDrainScheduled = new AtomicBoolean();
     private final AtomicInteger inFlight = new AtomicInteger(); // log entries
@@ -42,9 +44,9 @@ final class ProposalBatcher {
      *
      * @param origin the executor that submitted the command and completes its outcome
      */
-    private record QueuedCommand(
+    private record QueuedCommand<T>(
             RaftCommand.ClientCommand command,
-            long epochVersion,
+            T tenure,
             Executor origin,
             CompletableFuture<ApplyResult> outcome) {}
 
@@ -55,7 +57,8 @@ final class ProposalBatcher {
      * @param limiter shared by all regions of the store
      */
     ProposalBatcher(
-            Function<RaftCommand, CompletableFuture<ApplyResult>> group, ProposalLimiter limiter) {
+            BiFunction<T, RaftCommand, CompletableFuture<ApplyResult>> group,
+            ProposalLimiter limiter) {
         this.group = group;
         this.limiter = limiter;
     }
@@ -63,7 +66,7 @@ final class ProposalBatcher {
     /**
      * Proposes a client command.
      *
-     * @param epochVersion only commands with the same version share an entry
+     * @param tenure only commands of the same tenure share an entry
      * @param executor runs the proposal. Commands that are queued before it runs share a batch, so
      *     a direct executor proposes the command immediately.
      * @return completed on {@code executor}, in one task with adjacent commands from the same
@@ -71,9 +74,9 @@ final class ProposalBatcher {
      * @throws Error such as a stack overflow in the caller. The command is then not proposed.
      */
     CompletableFuture<ApplyResult> add(
-            RaftCommand.ClientCommand command, long epochVersion, Executor executor) {
+            RaftCommand.ClientCommand command, T tenure, Executor executor) {
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
-        QueuedCommand added = new QueuedCommand(command, epochVersion, executor, outcome);
+        QueuedCommand<T> added = new QueuedCommand<>(command, tenure, executor, outcome);
         queue.add(added);
         if (!drainScheduled.get() && drainScheduled.compareAndSet(false, true)) {
             try {
@@ -133,20 +136,20 @@ final class ProposalBatcher {
     }
 
     /** Removes a queued command. Returns false if it has already been proposed. */
-    private synchronized boolean tryRemove(QueuedCommand added) {
+    private synchronized boolean tryRemove(QueuedCommand<T> added) {
         return queue.remove(added);
     }
 
     /** Dequeues the next batch. Dequeues nothing if it throws. */
-    private synchronized List<QueuedCommand> takeBatch() {
-        List<QueuedCommand> batch = new ArrayList<>();
+    private synchronized List<QueuedCommand<T>> takeBatch() {
+        List<QueuedCommand<T>> batch = new ArrayList<>();
         int bytes = 0;
-        for (QueuedCommand next : queue) {
+        for (QueuedCommand<T> next : queue) {
             bytes += RaftCommandCodec.sizeOf(next.command());
             if (!batch.isEmpty()
                     && (batch.size() == MAX_COMMANDS
                             || bytes > MAX_BYTES
-                            || next.epochVersion() != batch.getFirst().epochVersion())) {
+                            || !next.tenure().equals(batch.getFirst().tenure()))) {
                 break;
             }
             batch.add(next);
@@ -160,7 +163,7 @@ final class ProposalBatcher {
     /** Proposes one batch. The caller must have acquired a slot from the limiter. */
     private void propose() {
         inFlight.incrementAndGet();
-        List<QueuedCommand> batch;
+        List<QueuedCommand<T>> batch;
         try {
             batch = takeBatch();
         } catch (Error e) {
@@ -193,14 +196,14 @@ final class ProposalBatcher {
     }
 
     /** An error, such as running out of memory, fails only this batch. */
-    private CompletableFuture<ApplyResult> submit(List<QueuedCommand> batch) {
+    private CompletableFuture<ApplyResult> submit(List<QueuedCommand<T>> batch) {
         try {
             RaftCommand entry =
                     batch.size() == 1
                             ? batch.get(0).command()
                             : new RaftCommand.Batch(
                                     batch.stream().map(QueuedCommand::command).toList());
-            return group.apply(new RaftCommand.InEpoch(batch.getFirst().epochVersion(), entry));
+            return group.apply(batch.getFirst().tenure(), entry);
         } catch (RuntimeException | Error e) {
             return CompletableFuture.failedFuture(e);
         }
@@ -210,8 +213,10 @@ final class ProposalBatcher {
      * Completes adjacent commands from one executor in one task, so that their responses are
      * batched.
      */
-    private static void completeAll(
-            List<QueuedCommand> batch, @Nullable ApplyResult applied, @Nullable Throwable failure) {
+    private void completeAll(
+            List<QueuedCommand<T>> batch,
+            @Nullable ApplyResult applied,
+            @Nullable Throwable failure) {
         int next;
         for (int i = 0; i < batch.size(); i = next) {
             Executor origin = batch.get(i).origin();
@@ -225,8 +230,8 @@ final class ProposalBatcher {
         }
     }
 
-    private static void completeRange(
-            List<QueuedCommand> batch,
+    private void completeRange(
+            List<QueuedCommand<T>> batch,
             int first,
             int end,
             @Nullable ApplyResult applied,

@@ -32,7 +32,7 @@ final class ProposalLimiter {
 
     /** The region that proposed the last entry, or null if there was none. */
     @GuardedBy("this")
-    private @Nullable ProposalBatcher latest;
+    private @Nullable ProposalBatcher<?> latest;
 
     /** The number of further entries after which {@link #latest} is the sole writer. */
     @GuardedBy("this")
@@ -56,7 +56,7 @@ final class ProposalLimiter {
      * Acquires a slot if the region is the sole writer, the store is below its limit and no
      * deferred proposal is waiting.
      */
-    synchronized boolean tryAcquire(ProposalBatcher region) {
+    synchronized boolean tryAcquire(ProposalBatcher<?> region) {
         boolean isSoleWriter = latest == null || (latest == region && untilSoleWriter == 0);
         if (!isSoleWriter || !hasCapacity() || deferredCount > 0) {
             return false;
@@ -88,7 +88,7 @@ final class ProposalLimiter {
         deferredCount += delta;
     }
 
-    synchronized void acquire(ProposalBatcher region) {
+    synchronized void acquire(ProposalBatcher<?> region) {
         if (latest != null && latest != region) {
             untilSoleWriter = SOLE_WRITER_THRESHOLD;
         }

@@ -5,7 +5,6 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.group.RaftGroup;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -14,8 +13,9 @@ import java.util.function.Supplier;
 /** Proposes the log entries of one replica. Never blocks. Thread-safe. */
 public final class RegionProposer {
     private final RegionPeer region;
-    private final ProposalBatcher proposals;
-    private final ProposalBatcher renewals; // separate, so that they overtake queued writes
+    private final ProposalBatcher<LeaderTenure> proposals;
+    // Separate, so that renewals overtake queued writes.
+    private final ProposalBatcher<LeaderTenure> renewals;
     private final InFlightWrites inFlightWrites = new InFlightWrites();
     private final WriteBarrier barrier = new WriteBarrier();
     private final PendingProposals pendingProposals;
@@ -31,21 +31,21 @@ public final class RegionProposer {
     RegionProposer(RegionPeer region, ProposalLimiter limiter) {
         this.region = region;
         this.pendingProposals = new PendingProposals(region);
-        this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
-        this.renewals = new ProposalBatcher(this::proposeToGroup, limiter.withOwnSlots());
+        this.proposals = new ProposalBatcher<>(this::append, limiter);
+        this.renewals = new ProposalBatcher<>(this::append, limiter.withOwnSlots());
     }
 
     CompletableFuture<ApplyResult> propose(RaftCommand entry) {
         return pendingProposals.add(
-                () -> barrier.submit(entry, () -> proposeToGroup(entry)),
+                () -> barrier.submit(entry, () -> append(region.state(), entry)),
                 () -> {},
                 applied -> applied);
     }
 
     /**
-     * Like {@link RegionPeer#propose}, but batches a client command with concurrent ones.
+     * Like {@link LeaderTenure#propose}, but batches a client command with concurrent ones.
      *
-     * @param epochVersion the version under which the command was validated
+     * @param tenure the one in which the command was validated
      * @param executor runs the proposal; commands that are queued before it runs share a log entry
      * @param gate not used for the retry of a write that is in flight
      * @param onComplete always runs, before the returned future completes
@@ -53,12 +53,12 @@ public final class RegionProposer {
      */
     public <R> CompletableFuture<R> propose(
             RaftCommand.ClientCommand entry,
-            long epochVersion,
+            LeaderTenure tenure,
             Executor executor,
             ProposalGate gate,
             Runnable onComplete,
             Function<ApplyResult, R> toResult) {
-        ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
+        ProposalBatcher<LeaderTenure> batcher = entry.isRenewal() ? renewals : proposals;
         Supplier<CompletableFuture<ApplyResult>> proposal =
                 () ->
                         barrier.submit(
@@ -67,7 +67,7 @@ public final class RegionProposer {
                                         drainingTransactions && isPrepare(entry)
                                                 ? CompletableFuture.failedFuture(
                                                         RegionErrors.serverIsBusy())
-                                                : batcher.add(entry, epochVersion, executor));
+                                                : batcher.add(entry, tenure, executor));
         return pendingProposals.add(
                 () -> {
                     region.checkNotFrozen();
@@ -88,36 +88,36 @@ public final class RegionProposer {
     }
 
     /**
-     * Proposes a range change or a cut that takes effect only with the leader state and the epoch
-     * version under which it was checked.
+     * Proposes an entry that takes effect only with the leader state and the epoch version under
+     * which it was checked.
      */
     public CompletableFuture<ApplyResult> proposeInState(
             GroupState state, long epochVersion, RaftCommand command) {
         RaftCommand entry = new RaftCommand.InEpoch(epochVersion, command);
         return pendingProposals.add(
-                () -> barrier.submit(entry, () -> proposeStamped(region.group(), state, entry)),
+                () -> barrier.submit(entry, () -> append(state, entry)),
                 () -> {},
                 applied -> applied);
     }
 
-    private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
-        RaftGroup<ApplyResult> running = region.group();
-        return entry.needsStamp()
-                ? proposeStamped(running, running.state(), entry)
-                : running.propose(RaftCommandCodec.encode(entry), entry);
+    private CompletableFuture<ApplyResult> append(LeaderTenure tenure, RaftCommand command) {
+        return append(tenure.state(), new RaftCommand.InEpoch(tenure.epochVersion(), command));
     }
 
     /**
-     * Reads the role before the clock. A leader has applied all earlier terms, so its clock has
-     * then followed every stamp of another leader that can precede this entry.
+     * Appends an entry only in the term of a leader state. That leader has applied all earlier
+     * terms, so its clock has followed every stamp of another leader that can precede this entry.
      */
-    private CompletableFuture<ApplyResult> proposeStamped(
-            RaftGroup<ApplyResult> running, GroupState state, RaftCommand entry) {
-        if (state.role() != GroupState.Role.LEADER) {
-            return CompletableFuture.failedFuture(RegionErrors.notLeader(region, state.leader()));
+    private CompletableFuture<ApplyResult> append(GroupState state, RaftCommand entry) {
+        GroupState current = region.state();
+        if (state.role() != GroupState.Role.LEADER || !current.equals(state)) {
+            return CompletableFuture.failedFuture(RegionErrors.notLeader(region, current.leader()));
         }
-        RaftCommand stamped = new RaftCommand.Stamped(region.clock().stamp(state.term()), entry);
-        return running.proposeInTerm(state.term(), RaftCommandCodec.encode(stamped), stamped);
+        RaftCommand logged =
+                entry.needsStamp()
+                        ? new RaftCommand.Stamped(region.clock().stamp(state.term()), entry)
+                        : entry;
+        return region.group().proposeInTerm(state.term(), RaftCommandCodec.encode(logged), logged);
     }
 
     /** Returns whether no proposal is in flight. */

@@ -76,6 +76,15 @@ public final class RegionRouter {
         return peer;
     }
 
+    /** Like {@link #leader}, but returns the tenure, which has the requested key range. */
+    public LeaderTenure tenure(RegionContext target) {
+        LeaderTenure tenure = leader(target).requireTenure();
+        if (tenure.epochVersion() != target.getRegionEpoch().getVersion()) {
+            throw RegionErrors.epochNotMatch(tenure.peer().descriptor());
+        }
+        return tenure;
+    }
+
     /**
      * Adds this store's regions around a key to an error that a split or merge causes, so that the
      * client needs no lookup.

@@ -203,7 +203,7 @@ final class ExtensionOperations {
             ExtensionOperation.Update update, CallerIdentity caller, RegionWriter writer) {
         long sinceMillis = update.blockedSinceMillis();
         if (sinceMillis != 0) {
-            long ageMillis = writer.region().clock().nowMillis() - sinceMillis;
+            long ageMillis = writer.tenure().peer().clock().nowMillis() - sinceMillis;
             long backoffMillis =
                     Math.clamp(ageMillis / AGE_PER_BACKOFF, MIN_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
             throw RegionErrors.serverIsBusy(

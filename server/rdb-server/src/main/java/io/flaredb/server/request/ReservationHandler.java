@@ -9,9 +9,9 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.server.transaction.WaitPolicy;
@@ -70,20 +70,20 @@ final class ReservationHandler {
         }
         CompletableFuture<Boolean> granted;
         try {
-            RegionPeer region = router.leader(target);
-            reserve.scope().checkWithin(region);
+            LeaderTenure tenure = router.tenure(target);
+            reserve.scope().checkWithin(tenure.peer());
             granted =
                     reservations
                             .enqueue(key, owner, reserve.reservation())
                             .orTimeout(MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS)
                             .handle((unused, unused2) -> true)
-                            .thenCompose(unused -> claim(region, reserve, owner))
+                            .thenCompose(unused -> claim(tenure, reserve, owner))
                             .thenCompose(grant ->
                                     switch (grant) {
                                         case DENIED -> CompletableFuture.completedFuture(false);
                                         case GRANTED -> CompletableFuture.completedFuture(true);
                                         case GRANTED_WITH_WRITES_IN_FLIGHT ->
-                                                proposeBarrier(region);
+                                                proposeBarrier(tenure);
                                     });
         } catch (RuntimeException e) {
             request.fail(e);
@@ -102,7 +102,7 @@ final class ReservationHandler {
 
     /** An exclusive update starts between the reservations of two transactions, like a write. */
     private CompletableFuture<KeyReservations.Grant> claim(
-            RegionPeer region, KvOperation.Reserve<?> reserve, long owner) {
+            LeaderTenure tenure, KvOperation.Reserve<?> reserve, long owner) {
         Bytes key = reserve.key();
         KeyReservations.Request update = reserve.reservation();
         if (!update.exclusive()) {
@@ -110,7 +110,7 @@ final class ReservationHandler {
                     reservations.claim(key, owner, update.updateId()));
         }
         return lockWaits.write(
-                region.stateMachine().transactions(),
+                tenure.transactions(),
                 failingSwap(key),
                 WaitPolicy.DEFAULT,
                 () -> {
@@ -133,16 +133,16 @@ final class ReservationHandler {
         Footprint keys = read.footprint();
         Futures.started(
                         () -> {
-                            RegionPeer region = router.leader(target);
-                            read.scope().checkWithin(region);
+                            LeaderTenure tenure = router.tenure(target);
+                            read.scope().checkWithin(tenure.peer());
                             return lockWaits
                                     .reserve(
-                                            region.stateMachine().transactions(),
+                                            tenure.transactions(),
                                             priority,
                                             keys,
                                             read.retainedBytes(),
                                             mayWrite)
-                                    .thenCompose(unused -> awaitEarlierWrites(region, keys));
+                                    .thenCompose(unused -> awaitEarlierWrites(tenure, keys));
                         })
                 .whenComplete((unused, failure) -> {
                     if (failure == null) {
@@ -153,13 +153,13 @@ final class ReservationHandler {
                 });
     }
 
-    private CompletableFuture<Boolean> awaitEarlierWrites(RegionPeer region, Footprint read) {
+    private CompletableFuture<Boolean> awaitEarlierWrites(LeaderTenure tenure, Footprint read) {
         if (reservations.isHeldExclusively(read.readKeys(), read.ranges())) {
             throw reservedByUpdate(); // the transaction keeps its reservation, so it is next
         }
-        return region.proposer().isIdle()
+        return tenure.peer().proposer().isIdle()
                 ? CompletableFuture.completedFuture(true)
-                : proposeBarrier(region);
+                : proposeBarrier(tenure);
     }
 
     WaitPolicy waitPolicyOf(KvOperation.Write<?> write) {
@@ -173,11 +173,10 @@ final class ReservationHandler {
      * Returns whether a transaction writes a key that an update or an older transaction is about to
      * write. It then conflicts at once, and thereby gains priority.
      */
-    boolean losesToReservation(RegionPeer region, Command command, WaitPolicy policy) {
+    boolean losesToReservation(LeaderTenure tenure, Command command, WaitPolicy policy) {
         return command instanceof Command.Prepare part
                 && !part.reportsVersions()
-                && (lockWaits.isReservedExclusively(
-                                region.stateMachine().transactions(), part, policy)
+                && (lockWaits.isReservedExclusively(tenure.transactions(), part, policy)
                         || (!reservations.isEmpty()
                                 && reservations.isHeldExclusively(
                                         Footprint.of(part).writtenKeys(), List.of())));
@@ -192,15 +191,9 @@ final class ReservationHandler {
      * write in flight would change the key just after the holder's read. A failed barrier costs at
      * most one conflict, and the read detects a lost leadership itself.
      */
-    private CompletableFuture<Boolean> proposeBarrier(RegionPeer region) {
+    private CompletableFuture<Boolean> proposeBarrier(LeaderTenure tenure) {
         return admission
-                .propose(
-                        region,
-                        NO_OP,
-                        region.epochVersion(),
-                        WriteAdmission.UNBATCHED,
-                        null,
-                        unused -> true)
+                .propose(tenure, NO_OP, WriteAdmission.UNBATCHED, null, unused -> true)
                 .exceptionally(unused -> true);
     }
 

@@ -5,6 +5,7 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CommitRequest;
@@ -22,6 +23,7 @@ import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.KeyScope.Anchored;
 import io.flaredb.server.request.KeyScope.Anchored.Access;
 import io.flaredb.server.request.KvOperation.Transact;
@@ -69,7 +71,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 request.getRequestId(),
                 writer -> {
                     var result =
-                            batch.isWithin(writer.region().range())
+                            batch.isWithin(writer.tenure().range())
                                     ? writer.writeOnce(batch)
                                     : coordinator.commit(plan, sizeBytes, writer);
                     return result.thenApply(ResponseMapper::casBatch);
@@ -118,7 +120,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 request.getRequestId(),
                 writer -> {
                     // Otherwise the state machine would reject every command in the log entry.
-                    if (!part.isWithin(writer.region().range())) {
+                    if (!part.isWithin(writer.tenure().range())) {
                         throw RegionErrors.serverIsBusy(
                                 Duration.ZERO, "the region's range has changed");
                     }
@@ -158,12 +160,19 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                 request.getSerializedSize(),
                 null,
                 region ->
-                        switch (coordinator.stateOf(region, id)) {
+                        switch (stateOf(region, id)) {
                             case PENDING -> TxnStatusResponse.getDefaultInstance();
                             case COMMITTED ->
                                     TxnStatusResponse.newBuilder().setCommit(true).build();
                             case ABSENT -> TxnStatusResponse.newBuilder().setCommit(false).build();
                         });
+    }
+
+    /** Checks the attempt first, because it ends only after the table has its decision. */
+    private TransactionTable.State stateOf(RegionPeer anchor, UUID id) {
+        return coordinator.isCoordinating(id)
+                ? TransactionTable.State.PENDING
+                : anchor.stateMachine().transactions().stateOf(id);
     }
 
     private static Anchored regionOf(ByteString key) {

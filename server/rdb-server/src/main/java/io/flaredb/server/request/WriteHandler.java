@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
@@ -16,6 +17,7 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.message.KvRequestValidator;
 import io.flaredb.server.message.ResponseMapper;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -72,14 +74,7 @@ final class WriteHandler {
                 target,
                 write.scope(),
                 request,
-                region ->
-                        submit(
-                                region,
-                                target,
-                                write,
-                                reservations.waitPolicyOf(write),
-                                owner,
-                                request));
+                tenure -> submit(tenure, write, reservations.waitPolicyOf(write), owner, request));
     }
 
     <R> void transact(
@@ -91,12 +86,11 @@ final class WriteHandler {
                 target,
                 transact.scope(),
                 request,
-                region ->
+                tenure ->
                         transact.run()
                                 .apply(
                                         writerFor(
-                                                region,
-                                                target,
+                                                tenure,
                                                 transact,
                                                 WaitPolicy.DEFAULT,
                                                 owner,
@@ -104,21 +98,20 @@ final class WriteHandler {
     }
 
     private RegionWriter writerFor(
-            RegionPeer region,
-            RegionContext target,
+            LeaderTenure tenure,
             KvOperation.Transact<?> transact,
             WaitPolicy policy,
             long owner,
             InFlightRequest<?> request) {
         return new RegionWriter() {
             @Override
-            public RegionPeer region() {
-                return region;
+            public LeaderTenure tenure() {
+                return tenure;
             }
 
             @Override
             public RegionWriter with(WaitPolicy other) {
-                return writerFor(region, target, transact, other, owner, request);
+                return writerFor(tenure, transact, other, owner, request);
             }
 
             @Override
@@ -126,7 +119,7 @@ final class WriteHandler {
                 return transact.id().equals(NO_ID)
                         ? null
                         : WriteHandler.this.requestId(
-                                region,
+                                tenure.peer(),
                                 transact.id().toBuilder().clearLowestInFlight().build(),
                                 owner);
             }
@@ -150,45 +143,42 @@ final class WriteHandler {
                                 id,
                                 0,
                                 (result, unused) -> result);
-                if (reservations.losesToReservation(region, command, policy)) {
+                if (reservations.losesToReservation(tenure, command, policy)) {
                     return CompletableFuture.completedFuture(Vote.CONFLICT.result());
                 }
-                return submit(region, target, write, policy, owner, request);
+                return submit(tenure, write, policy, owner, request);
             }
         };
     }
 
     private <R> CompletableFuture<R> submit(
-            RegionPeer region,
-            RegionContext target,
+            LeaderTenure tenure,
             KvOperation.Write<R> write,
             WaitPolicy policy,
             long owner,
             InFlightRequest<?> request) {
         return lockWaits.write(
-                region.stateMachine().transactions(),
+                tenure.transactions(),
                 write.command(),
                 policy,
-                () -> checkLeasesAndPropose(region, target, write, owner, request));
+                () -> checkLeasesAndPropose(tenure, write, owner, request));
     }
 
     private <R> CompletableFuture<R> checkLeasesAndPropose(
-            RegionPeer region,
-            RegionContext target,
+            LeaderTenure tenure,
             KvOperation.Write<R> write,
             long owner,
             InFlightRequest<?> request) {
-        Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), region);
+        Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), tenure.range());
         if (otherLeases.isEmpty()) {
-            return propose(region, target, write, reservations.admit(write, owner), owner, request);
+            return propose(tenure, write, reservations.admit(write, owner), owner, request);
         }
         return leases.attach(
                 write.command(),
                 otherLeases,
                 rejection ->
                         propose(
-                                region,
-                                target,
+                                tenure,
                                 write,
                                 rejection == null ? reservations.admit(write, owner) : rejection,
                                 owner,
@@ -196,31 +186,29 @@ final class WriteHandler {
     }
 
     /** Returns the attached leases that the region's state machine cannot check itself. */
-    private static Set<Bytes> leasesOfOtherRegions(Command command, RegionPeer region) {
+    private static Set<Bytes> leasesOfOtherRegions(Command command, KeyRange range) {
         Set<Bytes> leaseIds = command.attachedLeases();
         return leaseIds.isEmpty()
                 ? leaseIds
                 : leaseIds.stream()
-                        .filter(leaseId -> !region.range().contains(leaseId))
+                        .filter(leaseId -> !range.contains(leaseId))
                         .collect(Collectors.toSet());
     }
 
     /** Proposes {@code command} under the write's request ID. */
     private <R> CompletableFuture<R> propose(
-            RegionPeer region,
-            RegionContext target,
+            LeaderTenure tenure,
             KvOperation.Write<R> write,
             Command command,
             long owner,
             InFlightRequest<?> request) {
         KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
         return propose(
-                region,
-                target,
+                tenure,
                 write.id().equals(NO_ID)
                         ? new RaftCommand.Write(command)
                         : new RaftCommand.IdempotentWrite(
-                                requestId(region, write.id(), owner),
+                                requestId(tenure.peer(), write.id(), owner),
                                 clock.currentTimeMillis(),
                                 command),
                 applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
@@ -253,12 +241,11 @@ final class WriteHandler {
                 target,
                 resolve.scope(),
                 request,
-                region ->
+                tenure ->
                         propose(
-                                region,
-                                target,
+                                tenure,
                                 new RaftCommand.ResolveWrite(
-                                        requestId(region, resolve.id(), owner),
+                                        requestId(tenure.peer(), resolve.id(), owner),
                                         clock.currentTimeMillis()),
                                 resolve.response(),
                                 request));
@@ -270,41 +257,39 @@ final class WriteHandler {
                 target,
                 release.scope(),
                 request,
-                region ->
-                        leases.release(region, release.leaseId(), readConsistency)
+                tenure ->
+                        leases.release(tenure, release.leaseId(), readConsistency)
                                 .thenApply(finished -> {
                                     // The client continues at the end of its route.
-                                    region.checkEpochVersion(target.getRegionEpoch().getVersion());
-                                    return release.response().apply(region, finished);
+                                    tenure.checkIsCurrent();
+                                    return release.response().apply(tenure.peer(), finished);
                                 }));
     }
 
     private <R> CompletableFuture<R> propose(
-            RegionPeer region,
-            RegionContext target,
+            LeaderTenure tenure,
             RaftCommand.ClientCommand command,
             Function<DedupResult, R> toResponse,
             InFlightRequest<?> request) {
         return admission.propose(
-                region,
+                tenure,
                 command,
-                target.getRegionEpoch().getVersion(),
                 request.context().writeExecutor(),
                 request.context().remainingTime(),
                 applied -> toResponse.apply(dedupResult(applied)));
     }
 
-    /** Starts an operation on the region's leader, and completes the request with its outcome. */
+    /** Starts an operation in the leader's tenure, and completes the request with its outcome. */
     private <R> void execute(
             RegionContext target,
             KeyScope scope,
             InFlightRequest<R> request,
-            Function<RegionPeer, CompletableFuture<R>> operation) {
+            Function<LeaderTenure, CompletableFuture<R>> operation) {
         CompletableFuture<R> response;
         try {
-            RegionPeer region = router.leader(target);
-            scope.checkWithin(region);
-            response = operation.apply(region);
+            LeaderTenure tenure = router.tenure(target);
+            scope.checkWithin(tenure.peer());
+            response = operation.apply(tenure);
         } catch (RuntimeException e) {
             request.fail(e);
             return;

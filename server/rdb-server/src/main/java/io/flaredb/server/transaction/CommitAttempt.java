@@ -36,6 +36,11 @@ import org.jspecify.annotations.Nullable;
  * <p>The regions are prepared in parallel, which fails on a held lock, or in key order, so that
  * transactions can wait for each other without deadlock.
  *
+ * <p>Invariant: the attempt sends an abort to a participant only if the anchor's log shows that it
+ * has not committed, or can never contain its commit. It proposes only in the {@link LeaderTenure}
+ * of its request. Its decision therefore cannot follow the response of a later leader, which may
+ * have told a participant that the transaction is absent.
+ *
  * <p>The steps run sequentially, so the fields need no lock.
  */
 final class CommitAttempt {
@@ -47,12 +52,7 @@ final class CommitAttempt {
     private final RegionWriter writer;
     private final Preparer preparer;
     private final ParticipantClient cluster;
-
-    /**
-     * The instance that holds the anchor's part. One that is loaded during the replica's removal
-     * would be empty.
-     */
-    private final TransactionTable table;
+    private final LeaderTenure tenure;
 
     private final Queue<KeyRange> unprepared = new ArrayDeque<>();
     private final List<Bytes> participants = new ArrayList<>();
@@ -76,20 +76,23 @@ final class CommitAttempt {
         this.writer = writer;
         this.preparer = preparer;
         this.cluster = cluster;
-        this.table = writer.region().stateMachine().transactions();
+        this.tenure = writer.tenure();
     }
 
     /** Runs the first phase and logs the decision. Must be followed by {@link #finish}. */
     CompletableFuture<CommandResult> decide(boolean tryParallel) {
-        KeyRange local = writer.region().range();
+        KeyRange local = tenure.range();
         Command.Prepare part = plan.partIn(local, id, anchor);
-        return writer.region()
+        return tenure.peer()
                 .proposer()
                 .barrier()
                 .whenOpen()
                 .thenCompose(unused -> locateAfter(local))
+                .thenRun(tenure::checkIsCurrent) // otherwise the participants would lock in vain
                 .thenCompose(unused ->
-                        tryParallel && !unprepared.isEmpty() && !table.blocks(Footprint.of(part))
+                        tryParallel
+                                        && !unprepared.isEmpty()
+                                        && !tenure.transactions().blocks(Footprint.of(part))
                                 ? prepareInParallel(part)
                                 : prepareAnchor(part, WaitPolicy.HeldLocks.NONE)
                                         .thenCompose(vote -> onVote(local, part, vote)))
@@ -128,14 +131,11 @@ final class CommitAttempt {
     private CompletableFuture<Vote> prepareAnchor(Command.Prepare part, WaitPolicy.HeldLocks held) {
         return Futures.started(() ->
                 preparer.prepare(
-                        writer.region(),
-                        part,
-                        writer.with(new WaitPolicy(held, plan.priority()))::write));
+                        tenure, part, writer.with(new WaitPolicy(held, plan.priority()))::write));
     }
 
     /** Waits for all votes, because an abort must not overtake a prepare. */
     private CompletableFuture<CommandResult> prepareInParallel(Command.Prepare own) {
-        LeaderTenure tenure = writer.region().requireTenure();
         List<PendingVote> votes = new ArrayList<>();
         votes.add(new PendingVote(own, prepareAnchor(own, WaitPolicy.HeldLocks.ANY_KEYS)));
         for (KeyRange region : unprepared) {
@@ -149,11 +149,7 @@ final class CommitAttempt {
         return CompletableFuture.allOf(
                         votes.stream().map(PendingVote::vote).toArray(CompletableFuture<?>[]::new))
                 .handle((unused, unused2) -> true)
-                .thenCompose(unused -> {
-                    // Another leader could have told a participant that the transaction is absent.
-                    tenure.checkIsCurrent();
-                    return countAll(votes);
-                });
+                .thenCompose(unused -> countAll(votes));
     }
 
     private CompletableFuture<CommandResult> countAll(List<PendingVote> votes) {
@@ -201,9 +197,7 @@ final class CommitAttempt {
         if (rejection != null) {
             return CompletableFuture.completedFuture(rejection);
         }
-        if (table.part(id) == null) {
-            throw RegionErrors.serverIsBusy(); // another leader has aborted this attempt
-        }
+        tenure.checkIsCurrent();
         return prepareAfter(region);
     }
 
@@ -283,26 +277,27 @@ final class CommitAttempt {
 
     /** Runs the second phase. {@link TransactionRecovery} completes it after a failure. */
     CompletableFuture<?> finish(TransactionRecovery recovery) {
-        TransactionTable.State state = table.stateOf(id);
+        TransactionTable.State state = tenure.transactions().stateOf(id);
         if (state == TransactionTable.State.COMMITTED) {
             FailPoint.TRANSACTION_DECIDED.reached();
             return recovery.finishCommit(Objects.requireNonNull(decision));
         }
-        if (state == TransactionTable.State.ABSENT) {
-            return cluster.finish(participants, id, false);
+        boolean mayCommit = decision != null && decision.commits();
+        if (state == TransactionTable.State.PENDING) {
+            CompletableFuture<?> aborted =
+                    Futures.started(() -> writer.write(new Command.Finish(id, false)));
+            if (mayCommit) { // The decision may still precede the abort in the log.
+                return aborted.thenCompose(unused -> abortUnlessCommitted());
+            }
         }
-        CompletableFuture<?> aborted =
-                Futures.started(() -> writer.write(new Command.Finish(id, false)));
-        // A decision with an unknown outcome may still precede the abort in the log.
-        return decision == null
-                ? cluster.finish(participants, id, false)
-                : aborted.thenCompose(unused ->
-                        cluster.finish(
-                                table.stateOf(id) == TransactionTable.State.ABSENT
-                                        ? participants
-                                        : List.of(),
-                                id,
-                                false));
+        return cluster.finish(mayCommit ? List.of() : participants, id, false);
+    }
+
+    /** Runs after the anchor has applied its abort, which no commit can follow. */
+    private CompletableFuture<?> abortUnlessCommitted() {
+        boolean isAbsent = tenure.transactions().stateOf(id) == TransactionTable.State.ABSENT;
+        tenure.checkIsCurrent();
+        return cluster.finish(isAbsent ? participants : List.of(), id, false);
     }
 
     /**

@@ -5,8 +5,8 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.bytes.internal.ScanDigest;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
@@ -40,11 +40,9 @@ record Preparer(
     private static final int PAGE_BYTES = 256 * 1024;
 
     CompletableFuture<Vote> prepare(
-            RegionPeer region,
+            LeaderTenure tenure,
             Command.Prepare part,
             Function<Command, CompletableFuture<CommandResult>> propose) {
-        long snapshotInstalls = region.metadata().snapshotInstallCount();
-        long epochVersion = region.epochVersion();
         return propose.apply(part)
                 .thenCompose(result -> {
                     if (part.ranges().isEmpty()
@@ -52,10 +50,10 @@ record Preparer(
                                     && prepared.matched())) {
                         return CompletableFuture.completedFuture(new Vote(result, 0));
                     }
-                    return new DigestScan(region, part, result)
+                    return new DigestScan(tenure, part, result)
                             .start()
                             .thenApply(vote -> {
-                                region.checkDataUnchanged(snapshotInstalls, epochVersion);
+                                tenure.checkIsCurrent(); // only a follower installs a snapshot
                                 return vote;
                             });
                 });
@@ -63,7 +61,7 @@ record Preparer(
 
     /** Reads the ranges of one part in time slices, which run sequentially. */
     private final class DigestScan {
-        private final RegionPeer region;
+        private final LeaderTenure tenure;
         private final UUID id;
         private final CommandResult result;
         private final Deque<KeyRange> unread;
@@ -72,8 +70,8 @@ record Preparer(
         private final long startNanos = nanoClock.getAsLong();
         private int keys;
 
-        DigestScan(RegionPeer region, Command.Prepare part, CommandResult result) {
-            this.region = region;
+        DigestScan(LeaderTenure tenure, Command.Prepare part, CommandResult result) {
+            this.tenure = tenure;
             this.id = part.id();
             this.result = result;
             this.unread = new ArrayDeque<>(part.ranges());
@@ -121,7 +119,7 @@ record Preparer(
             page.entries().forEach(entry -> digest.add(entry.key(), entry.version()));
             keys += page.entries().size();
             if (keys > SizeLimits.MAX_TRANSACTION_SCANNED_KEYS
-                    || region.stateMachine().transactions().part(id) == null) {
+                    || tenure.transactions().part(id) == null) {
                 vote.complete(Vote.CONFLICT);
             } else if (page.resumeKey() != null) {
                 unread.push(new KeyRange(page.resumeKey(), range.endExclusive()));

@@ -3,7 +3,7 @@ package io.flaredb.server.transaction;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
-import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.LeaderTenure;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -12,7 +12,8 @@ import org.jspecify.annotations.Nullable;
  * of a client write, and waits for conflicting locks.
  */
 public interface RegionWriter {
-    RegionPeer region();
+    /** Returns the tenure in which the request arrived. Commands are logged only in its term. */
+    LeaderTenure tenure();
 
     /** Returns a writer whose commands wait according to a policy. */
     RegionWriter with(WaitPolicy policy);

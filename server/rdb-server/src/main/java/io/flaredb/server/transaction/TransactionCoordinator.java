@@ -5,7 +5,6 @@ import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
-import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.ServerIsBusy;
@@ -15,6 +14,7 @@ import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.control.ControlLoop;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -25,6 +25,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -109,9 +110,8 @@ public final class TransactionCoordinator implements AutoCloseable {
                 "flaredb.transactions.prepared",
                 "Transactions that hold locks, counted once per region that the store leads",
                 () ->
-                        ledRegions().stream()
-                                .mapToInt(region ->
-                                        region.stateMachine().transactions().parts().size())
+                        tenures().stream()
+                                .mapToInt(tenure -> tenure.transactions().parts().size())
                                 .sum());
     }
 
@@ -125,11 +125,11 @@ public final class TransactionCoordinator implements AutoCloseable {
 
     /** Starts to recover the transactions of failed coordinators. */
     public void start() {
-        loop.repeat(SWEEP_INTERVAL, () -> recovery.sweep(ledRegions()));
+        loop.repeat(SWEEP_INTERVAL, () -> recovery.sweep(tenures()));
     }
 
-    private List<RegionPeer> ledRegions() {
-        return regions.get().stream().filter(RegionPeer::isLeader).toList();
+    private List<LeaderTenure> tenures() {
+        return regions.get().stream().map(RegionPeer::tenure).filter(Objects::nonNull).toList();
     }
 
     public LockWaitQueue lockWaits() {
@@ -150,7 +150,7 @@ public final class TransactionCoordinator implements AutoCloseable {
         if (id == null) {
             return attempt(plan, sizeBytes, anchor);
         }
-        var request = new RegionRequest(anchor.region().id(), id);
+        var request = new RegionRequest(anchor.tenure().peer().id(), id);
         CompletableFuture<CommandResult> outcome = new CompletableFuture<>();
         CompletableFuture<CommandResult> earlier = outcomes.putIfAbsent(request, outcome);
         if (earlier != null) {
@@ -277,7 +277,7 @@ public final class TransactionCoordinator implements AutoCloseable {
     public CompletableFuture<TxnPrepareResponse> prepare(
             Command.Prepare part, RegionWriter participant) {
         return Futures.started(
-                        () -> preparer.prepare(participant.region(), part, participant::writeOnce))
+                        () -> preparer.prepare(participant.tenure(), part, participant::writeOnce))
                 .thenApply(Vote::toResponse)
                 .exceptionallyCompose(failure -> {
                     if (Futures.unwrap(failure) instanceof ReservedException) {
@@ -292,14 +292,9 @@ public final class TransactionCoordinator implements AutoCloseable {
                 });
     }
 
-    /**
-     * Returns the state of a transaction in its anchor region, which may prepare after the
-     * participants.
-     */
-    public TransactionTable.State stateOf(RegionPeer anchor, UUID id) {
-        return attempts.contains(id)
-                ? TransactionTable.State.PENDING
-                : anchor.stateMachine().transactions().stateOf(id);
+    /** Returns whether an attempt is running. Its anchor may prepare after the participants. */
+    public boolean isCoordinating(UUID id) {
+        return attempts.contains(id);
     }
 
     /** Lets the waiting requests time out. Idempotent. */

@@ -10,8 +10,8 @@ import io.flaredb.proto.kv.TxnStatusResponse;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.control.Procedure;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.micrometer.core.instrument.Counter;
@@ -79,13 +79,13 @@ final class TransactionRecovery {
     /**
      * Starts the work that is due, without waiting for it. The next sweep repeats work that fails.
      */
-    void sweep(List<RegionPeer> ledRegions) {
+    void sweep(List<LeaderTenure> tenures) {
         Map<PartId, CompletableFuture<?>> parts = new HashMap<>();
         Set<UUID> obsolete = new HashSet<>(finishing.keySet());
-        for (RegionPeer region : ledRegions) {
-            TransactionTable table = region.stateMachine().transactions();
+        for (LeaderTenure tenure : tenures) {
+            TransactionTable table = tenure.transactions();
             for (PreparedPart part : table.parts()) {
-                PartId id = new PartId(region.id(), part.command().id());
+                PartId id = new PartId(tenure.peer().id(), part.command().id());
                 CompletableFuture<?> last = seen.get(id);
                 if (last == null) {
                     parts.put(
@@ -96,7 +96,7 @@ final class TransactionRecovery {
                     parts.put(
                             id,
                             last.isDone()
-                                    ? new PartRecovery(region, part.command()).start()
+                                    ? new PartRecovery(tenure, part.command()).start()
                                     : last);
                 }
             }
@@ -109,7 +109,7 @@ final class TransactionRecovery {
                 }
             }
             Lists.partition(finished, MAX_IDS_PER_ENTRY)
-                    .forEach(ids -> propose(region, new Command.DeleteCommitRecords(ids)));
+                    .forEach(ids -> propose(tenure, new Command.DeleteCommitRecords(ids)));
         }
         seen = parts;
         obsolete.forEach(finishing::remove);
@@ -123,18 +123,18 @@ final class TransactionRecovery {
             ABORTING
         }
 
-        private final RegionPeer region;
+        private final LeaderTenure tenure;
         private final Command.Prepare part;
 
-        PartRecovery(RegionPeer region, Command.Prepare part) {
-            super(TransactionRecovery.this.loop, region.id());
-            this.region = region;
+        PartRecovery(LeaderTenure tenure, Command.Prepare part) {
+            super(TransactionRecovery.this.loop, tenure.peer().id());
+            this.tenure = tenure;
             this.part = part;
         }
 
         @Override
         protected void begin() {
-            if (!region.range().contains(part.anchor())) {
+            if (!tenure.range().contains(part.anchor())) {
                 enter(
                         State.QUERYING_ANCHOR,
                         cluster.status(part.anchor(), part.id()),
@@ -157,13 +157,13 @@ final class TransactionRecovery {
         }
 
         private void end(boolean commit) {
-            if (region.stateMachine().transactions().part(part.id()) == null) {
+            if (tenure.transactions().part(part.id()) == null) {
                 finish(false);
                 return;
             }
             enter(
                     commit ? State.COMMITTING : State.ABORTING,
-                    propose(region, new Command.Finish(part.id(), commit)),
+                    propose(tenure, new Command.Finish(part.id(), commit)),
                     unused -> {
                         recovered.increment();
                         finish(true);
@@ -171,10 +171,10 @@ final class TransactionRecovery {
         }
     }
 
-    private static CompletableFuture<?> propose(RegionPeer region, Command command) {
+    private static CompletableFuture<?> propose(LeaderTenure tenure, Command command) {
         RaftCommand entry = new RaftCommand.Write(command);
-        return region.space().hasSpaceFor(entry)
-                ? region.propose(entry)
+        return tenure.peer().space().hasSpaceFor(entry)
+                ? tenure.propose(entry)
                 : CompletableFuture.failedFuture(RegionErrors.storeNotWritable("disk full"));
     }
 }

@@ -104,8 +104,8 @@ public final class WatchHandler implements AutoCloseable {
             Subscription subscription =
                     parse(request, admission.identify(sender, request.getContext()));
             admission.authorize(subscription.caller(), subscription.range());
-            RegionPeer peer = router.leader(request.getContext());
-            LeaderTenure tenure = peer.requireTenure(); // before its range is checked
+            LeaderTenure tenure = router.tenure(request.getContext());
+            RegionPeer peer = tenure.peer();
             peer.view().checkContains(subscription.range().startInclusive());
             peer.view().checkContainsEnd(subscription.range().endExclusive());
             return start(subscription, tenure, sink);
@@ -144,7 +144,7 @@ public final class WatchHandler implements AutoCloseable {
             readable =
                     readable.thenCompose(unused ->
                             lockWaits.awaitIntents(
-                                    peer.stateMachine().transactions(),
+                                    tenure.transactions(),
                                     Footprint.reading(subscription.range()),
                                     0));
         }

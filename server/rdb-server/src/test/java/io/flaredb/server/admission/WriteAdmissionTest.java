@@ -47,9 +47,8 @@ class WriteAdmissionTest {
             Function<Command, CompletableFuture<?>> write =
                     command ->
                             admission.propose(
-                                    region,
+                                    region.requireTenure(),
                                     new RaftCommand.Write(command),
-                                    region.epochVersion(),
                                     WriteAdmission.UNBATCHED,
                                     null,
                                     result -> result);

@@ -291,7 +291,9 @@ class LeaseMonitorTest {
                             ServerEnvironment.DEFAULT.newMetricGroup(),
                             unused -> {},
                             budgetBytes)) {
-                await().until(() -> monitor.release(region, LEASE, Consistency.READ_INDEX).join());
+                await().until(() ->
+                        monitor.release(region.requireTenure(), LEASE, Consistency.READ_INDEX)
+                                .join());
                 List<KeyRange> readable =
                         List.of(
                                 new KeyRange(Bytes.utf8("m"), keys.get(1_000)),
@@ -303,7 +305,8 @@ class LeaseMonitorTest {
                 if (budgetBytes < 1 << 20) {
                     view.ended.add(LEASE);
                     await().until(() ->
-                            monitor.release(region, LEASE, Consistency.READ_INDEX).join());
+                            monitor.release(region.requireTenure(), LEASE, Consistency.READ_INDEX)
+                                    .join());
                 }
             }
         }

@@ -24,10 +24,11 @@ class ProposalBatcherTest {
     private final Executor loop = loopTasks::add;
     private final Deque<Runnable> deferred = new ArrayDeque<>();
     private final ProposalLimiter limiter = new ProposalLimiter(deferred::add);
-    private final ProposalBatcher proposals = new ProposalBatcher(this::propose, limiter);
+    private final ProposalBatcher<Integer> proposals =
+            new ProposalBatcher<>(this::propose, limiter);
 
-    private CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        proposed.add(((RaftCommand.InEpoch) entry).command());
+    private CompletableFuture<ApplyResult> propose(int tenure, RaftCommand entry) {
+        proposed.add(entry);
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
         outcomes.add(outcome);
         return outcome;
@@ -41,9 +42,10 @@ class ProposalBatcherTest {
         return proposals.add(entry, 1, loop);
     }
 
-    private ProposalBatcher rejecting() {
-        return new ProposalBatcher(
-                entry -> CompletableFuture.failedFuture(new IllegalStateException("no leader")),
+    private ProposalBatcher<Integer> rejecting() {
+        return new ProposalBatcher<>(
+                (unused, unused2) ->
+                        CompletableFuture.failedFuture(new IllegalStateException("no leader")),
                 limiter);
     }
 
@@ -63,7 +65,7 @@ class ProposalBatcherTest {
     }
 
     /** Completes a single write and returns how often it was deferred. */
-    private int writeOne(ProposalBatcher region) {
+    private int writeOne(ProposalBatcher<Integer> region) {
         region.add(put("alone"), 1, Runnable::run);
         int count = runDeferred();
         outcomes.getLast().complete(swapped(1));
@@ -131,7 +133,7 @@ class ProposalBatcherTest {
 
     @Test
     void allowsOneDeferredEntryPerRegionWhileStoreIsAtLimit() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
+        ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
             other.add(put(key), 1, Runnable::run);
         }
@@ -157,7 +159,7 @@ class ProposalBatcherTest {
     /** Otherwise a region with distant replicas would be limited to one entry per round trip. */
     @Test
     void pipelinesEntriesWhileStoreHasCapacity() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
+        ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         other.add(put("a"), 1, Runnable::run);
 
         for (String key : List.of("b", "c", "d", "e")) {
@@ -170,7 +172,7 @@ class ProposalBatcherTest {
 
     @Test
     void defersProposalsOfMultipleRegionsEvenWhenIdle() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
+        ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         writeOne(other);
         writeOne(proposals);
         proposed.clear();
@@ -185,7 +187,7 @@ class ProposalBatcherTest {
 
     @Test
     void stopsDeferringWhenRegionBecomesSoleWriter() {
-        writeOne(new ProposalBatcher(this::propose, limiter));
+        writeOne(new ProposalBatcher<>(this::propose, limiter));
         for (int i = 0; i < ProposalLimiter.SOLE_WRITER_THRESHOLD; i++) {
             assertThat(writeOne(proposals)).as("deferrals of write %d", i).isEqualTo(1);
         }
@@ -196,7 +198,7 @@ class ProposalBatcherTest {
     /** Otherwise one region could monopolize the thread that runs deferred proposals. */
     @Test
     void doesNotOvertakeDeferredRegions() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
+        ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         other.add(put("a"), 1, Runnable::run);
         proposals.add(put("b"), 1, Runnable::run);
         other.add(put("c"), 1, Runnable::run);
@@ -211,11 +213,11 @@ class ProposalBatcherTest {
 
     @Test
     void deferredDrainEmptiesQueueWhenProposalsAreRejected() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
+        ProposalBatcher<Integer> other = new ProposalBatcher<>(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
             other.add(put(key), 1, Runnable::run);
         }
-        ProposalBatcher rejecting = rejecting();
+        ProposalBatcher<Integer> rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 1_100; i++) {
             all.add(rejecting.add(put("k" + i), 1, loopTasks::add));
@@ -242,7 +244,7 @@ class ProposalBatcherTest {
 
     @Test
     void failsAllCommandsWhenGroupRejectsImmediately() {
-        ProposalBatcher rejecting = rejecting();
+        ProposalBatcher<Integer> rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 5_000; i++) {
             all.add(rejecting.add(put("k" + i), 1, loopTasks::add));
@@ -253,7 +255,7 @@ class ProposalBatcherTest {
 
     @Test
     void handlesManyImmediateRejectionsWithoutStackOverflow() {
-        ProposalBatcher rejecting = rejecting();
+        ProposalBatcher<Integer> rejecting = rejecting();
         RaftCommand.ClientCommand oversized = put("k".repeat(140_000));
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 50_000; i++) {
@@ -323,7 +325,7 @@ class ProposalBatcherTest {
     }
 
     @Test
-    void doesNotBatchCommandsOfDifferentEpochVersions() {
+    void doesNotBatchCommandsOfDifferentTenures() {
         proposals.add(put("a"), 2, loop);
         proposals.add(put("b"), 1, loop);
         runLoop();

@@ -198,7 +198,7 @@ class RegionPeerTest {
                         peer.proposer()
                                 .propose(
                                         write,
-                                        3,
+                                        new LeaderTenure(peer, peer.state(), peer.view().bounds()),
                                         executor,
                                         Supplier::get,
                                         completed::incrementAndGet,

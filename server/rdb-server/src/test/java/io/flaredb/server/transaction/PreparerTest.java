@@ -77,7 +77,10 @@ class PreparerTest {
         write(part);
         var matched = new CommandResult.Prepared(true, List.of(), List.of());
         return new Preparer(node.engine(), readTasks::add, () -> nanos += 100_000_000, unused -> {})
-                .prepare(region, part, unused -> CompletableFuture.completedFuture(matched));
+                .prepare(
+                        region.requireTenure(),
+                        part,
+                        unused -> CompletableFuture.completedFuture(matched));
     }
 
     @Test

@@ -15,8 +15,8 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
@@ -36,7 +36,7 @@ class TransactionCoordinatorTest {
 
     /** Records the commands, and lets the test decide their result. */
     private record DelayedWriter(
-            RegionPeer region,
+            LeaderTenure tenure,
             ClientRequestId requestId,
             List<Command> commands,
             CompletableFuture<CommandResult> result)
@@ -79,7 +79,7 @@ class TransactionCoordinatorTest {
             assertThat(node.awaitLeaders(TestStores.DEADLINE)).isTrue();
             var writer =
                     new DelayedWriter(
-                            node.regionOf(KEY),
+                            node.regionOf(KEY).requireTenure(),
                             new ClientRequestId(1, 1, 1, 0),
                             new ArrayList<>(),
                             new CompletableFuture<>());

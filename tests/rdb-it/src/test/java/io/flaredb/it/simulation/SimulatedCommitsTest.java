@@ -6,12 +6,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.WriteBarrier;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -59,6 +61,70 @@ class SimulatedCommitsTest extends SimulatedScenario {
 
                     assertThat(complete(commit).hasTimestamp()).isTrue();
                     assertThat(List.of(version("a"), version("m"), version("z"))).containsOnly(1L);
+                });
+    }
+
+    /** The snapshot replaces the anchor's table of transactions while the commit waits. */
+    @Test
+    void commitIsAtomicIfItsCoordinatorInstallsASnapshotAndLeadsAgain() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "m");
+                    RegionPeer anchor = leaderOf("a");
+                    WriteBarrier.Hold hold = anchor.proposer().barrier().newHold();
+                    var request = commitRequest("a", "m").toBuilder();
+                    request.getContextBuilder()
+                            .setRegionId(anchor.id().value())
+                            .setRegionEpoch(anchor.descriptor().getEpoch());
+                    var commit =
+                            cluster.storeOf(anchor)
+                                    .node()
+                                    .handler()
+                                    .executeAsNode(KvMethod.COMMIT, request.build());
+                    lead("a", 2);
+                    SimulatedCluster.groupOf(anchor).orElseThrow().disconnect(5 * SECOND);
+                    for (int i = 0; i < 3; i++) { // a compaction keeps the entries since the last
+                        put("b");
+                        complete(leaderOf("a").group().snapshot());
+                    }
+                    runUntil(() -> count("snapshot installed") == 1);
+                    cluster.world.run(3 * SECOND);
+                    lead("a", 1);
+
+                    hold.end();
+                    runUntil(commit::isDone);
+
+                    long expected = commit.isCompletedExceptionally() ? 0 : 1;
+                    assertThat(List.of(version("a"), version("m"))).containsOnly(expected);
+                });
+    }
+
+    /** The anchor returns the result of the first attempt, and keeps the locks of the second. */
+    @Test
+    void retryOfACommittedRequestReleasesItsLocksWithoutRecovery() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "m");
+                    RegionPeer anchor = leaderOf("a");
+                    var request = commitRequest("a", "m").toBuilder();
+                    request.getContextBuilder()
+                            .setRegionId(anchor.id().value())
+                            .setRegionEpoch(anchor.descriptor().getEpoch());
+                    request.getRequestIdBuilder()
+                            .setClientId(1)
+                            .setSessionStartMs(cluster.world.clock(0).currentTimeMillis())
+                            .setSequence(1);
+                    var handler = cluster.storeOf(anchor).node().handler();
+                    var first = complete(handler.executeAsNode(KvMethod.COMMIT, request.build()));
+                    cluster.world.run(SECOND);
+
+                    var retry = complete(handler.executeAsNode(KvMethod.COMMIT, request.build()));
+
+                    assertThat(retry).isEqualTo(first);
+                    assertThat(List.of(version("a"), version("m"))).containsOnly(1L);
+                    assertThat(count("PartRecovery ABORTING")).isZero();
                 });
     }
 

@@ -155,13 +155,17 @@ abstract class SimulatedScenario {
 
     /** Writes keys, which must be in order, in one transaction. */
     CompletableFuture<CommitResponse> commit(String... keys) {
+        return send(KvMethod.COMMIT, commitRequest(keys), keys[0]);
+    }
+
+    static CommitRequest commitRequest(String... keys) {
         var request = CommitRequest.newBuilder();
         for (String key : keys) {
             request.addOperationsBuilder()
                     .setKey(ByteString.copyFromUtf8(key))
                     .setPut(ByteString.EMPTY);
         }
-        return send(KvMethod.COMMIT, request.build(), keys[0]);
+        return request.build();
     }
 
     void stallApply(String key, long nanos) {
