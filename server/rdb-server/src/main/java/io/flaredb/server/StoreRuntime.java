@@ -50,6 +50,7 @@ import io.micrometer.core.instrument.Counter;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -131,7 +132,7 @@ record StoreRuntime(
                                 regions,
                                 verifier,
                                 storeAdmin,
-                                key -> pd.region(self.clusterId(), key)));
+                                key -> findRoute(pd, self, key)));
         ControlLoop watchdog = new ControlLoop(loop.scheduler(), "stall-detector", onFatal);
         StallDetector stallDetector =
                 new StallDetector(
@@ -219,6 +220,15 @@ record StoreRuntime(
                                 new LeaseDeadlineSource(engine)),
                         StoreExtension.loadAll().stream().map(each -> each.deadlines(engine)))
                 .toList();
+    }
+
+    /** The heartbeats report an unavailable placement driver. */
+    private static Optional<Region> findRoute(PdClient pd, StoreIdentity self, Bytes key) {
+        try {
+            return pd.region(self.clusterId(), key);
+        } catch (PdException e) {
+            return Optional.empty();
+        }
     }
 
     private static Region allocateChild(PdClient pd, StoreIdentity self, Region parent, Bytes key) {

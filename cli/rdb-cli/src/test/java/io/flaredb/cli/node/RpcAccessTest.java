@@ -153,7 +153,7 @@ class RpcAccessTest {
                     PlacementDriver/StoreHeartbeat PlacementDriver/RegionHeartbeat PlacementDriver/AllocateSplit
                     PlacementDriver/AllocatePeerId PdMembership/ProbeMember PdMembership/CreateMember
                     FlareRegion/CreateReplica FlareRegion/DestroyReplica FlareRegion/GetMembership
-                    FlareRegion/FlushReplica
+                    FlareRegion/FlushReplica FlareRegion/ReleaseMergeSource
                     FlareStore/GetReplicaStates FlareStore/GetLostStores AddressProbe/Identify
                     AddressProbe/CheckAddress ClusterInit/GetNodeInfo StoreCheckpoint/GetGeneration
                     PeerProbe/Ping

@@ -128,6 +128,7 @@ public enum AccessRule {
                 FlareRegionGrpc.getDestroyReplicaMethod(),
                 FlareRegionGrpc.getGetMembershipMethod(),
                 FlareRegionGrpc.getFlushReplicaMethod(),
+                FlareRegionGrpc.getReleaseMergeSourceMethod(),
                 FlareStoreGrpc.getGetReplicaStatesMethod(),
                 FlareStoreGrpc.getGetLostStoresMethod(),
                 AddressProbeGrpc.getIdentifyMethod(),

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand.Merge;
 import io.flaredb.kv.command.RaftCommand.Merge.Step;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.SplitRegionResponse;
 import io.flaredb.server.region.RegionPeer;
@@ -11,6 +12,8 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.MergePhase;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -26,6 +29,9 @@ public final class RangeChangeCoordinator {
     private final ChildAllocator allocator;
     private final ReplicaFlusher flusher;
     private final ReplicaReconciler reconciler;
+
+    /** The peers of aborted targets whose stores have a request in flight. Loop only. */
+    private final Set<Peer> notified = new HashSet<>();
 
     /** Approves a split and allocates the IDs of its child. May block. */
     @FunctionalInterface
@@ -116,23 +122,68 @@ public final class RangeChangeCoordinator {
             ApplyState state = flusher.engine().applyState(target.id());
             MergeSource attempt = MergeSource.of(state);
             RegionPeer source = flusher.regions().find(attempt.id());
-            boolean isPending = source != null && !hasLeftEpoch(source.descriptor(), attempt);
             if (state.mergePhase() == MergePhase.PREPARED) {
                 startStep(
                         target,
                         new Merge(
                                 Step.ABORT, attempt)); // excluded while its coordinator is running
-                if (source != null && isPending && source.mergePhase() == MergePhase.NONE) {
+                if (source != null
+                        && !hasLeftEpoch(source.descriptor(), attempt)
+                        && source.mergePhase() == MergePhase.NONE) {
                     startStep(source, new Merge(Step.FREEZE, attempt));
                 }
             } else if (state.mergePhase() == MergePhase.ABORTED) {
-                if (source != null && isPending) {
-                    startStep(source, new Merge(Step.RELEASE, attempt));
-                } else {
+                if (source == null || tryRelease(attempt)) {
                     startStep(target, new Merge(Step.FINISH, attempt));
+                } else if (target.isLeader()) {
+                    target.descriptor()
+                            .getPeersList()
+                            .forEach(peer -> reportAbort(target, peer, attempt));
                 }
             }
         }
+    }
+
+    /**
+     * A store's replica of either region may be stuck. The source's leader then cannot see the
+     * abort, or the target's leader cannot see the release.
+     */
+    private void reportAbort(RegionPeer target, Peer peer, MergeSource attempt) {
+        if (peer.equals(target.self()) || !notified.add(peer)) {
+            return;
+        }
+        context.otherStores
+                .releaseMergeSource(peer.getStoreId(), attempt)
+                .whenCompleteAsync(
+                        (released, failure) -> {
+                            notified.remove(peer);
+                            if (failure == null && released) {
+                                startStep(target, new Merge(Step.FINISH, attempt));
+                            }
+                        },
+                        context.loop);
+    }
+
+    /**
+     * Starts to release the source of an aborted merge, if this store leads it. A delayed call has
+     * no effect, because a later attempt has a later epoch.
+     *
+     * @return whether this store's replica shows that the source has been released
+     */
+    public CompletableFuture<Boolean> releaseSource(MergeSource attempt) {
+        return context.loop.submit(() -> CompletableFuture.completedFuture(tryRelease(attempt)));
+    }
+
+    private boolean tryRelease(MergeSource attempt) {
+        RegionPeer source = flusher.regions().find(attempt.id());
+        if (source == null) {
+            return false;
+        }
+        if (hasLeftEpoch(source.descriptor(), attempt)) {
+            return true;
+        }
+        startStep(source, new Merge(Step.RELEASE, attempt));
+        return false;
     }
 
     /**

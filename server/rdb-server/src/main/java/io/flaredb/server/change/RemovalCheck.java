@@ -18,14 +18,15 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Searches for evidence that a replica is no longer a member. It must come from a peer in the
- * replica's own configuration, or from a peer that one of those names. The only replica of a region
- * therefore never qualifies.
+ * replica's own configuration, or from a peer that one of those names. If too many of those are
+ * gone or down, it may come from a leader that has just confirmed its leadership with a majority.
+ * The only replica of a region never qualifies.
  */
 final class RemovalCheck extends Procedure<GetMembershipResponse> {
     private enum State {
         QUERYING_MEMBER,
         /**
-         * The replica has no leader, and too few of the peers that it knows remain to elect one.
+         * The replica has no leader, and too few of the peers that it knows respond to elect one.
          */
         QUERYING_HINTED_LEADER
     }
@@ -35,7 +36,7 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
     private final Region hint;
     private final Set<Long> seen = new HashSet<>();
     private final Queue<Long> stores = new ArrayDeque<>();
-    private int gone;
+    private int absent;
 
     /** The hint is a descriptor from an untrusted source. */
     RemovalCheck(ControlLoop loop, StoreAdminClient otherStores, RegionPeer replica, Region hint) {
@@ -56,10 +57,14 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
 
     private void queryMember() {
         if (!stores.isEmpty()) {
-            enter(State.QUERYING_MEMBER, queryNext(), this::onMemberView, unused -> queryMember());
+            enter(
+                    State.QUERYING_MEMBER,
+                    queryNext(),
+                    this::onMemberView,
+                    unused -> onMemberView(GetMembershipResponse.getDefaultInstance()));
             return;
         }
-        if (2 * gone >= seen.size() && replica.state().leader() == null) {
+        if (2 * absent >= seen.size() && replica.state().leader() == null) {
             enqueue(hint.getPeersList());
         }
         queryHint();
@@ -69,7 +74,7 @@ final class RemovalCheck extends Procedure<GetMembershipResponse> {
         if (showsRemoval(view)) {
             finish(view);
         } else {
-            gone += view.hasRegion() ? 0 : 1;
+            absent += view.hasRegion() ? 0 : 1;
             enqueue(view.getRegion().getPeersList());
             queryMember();
         }

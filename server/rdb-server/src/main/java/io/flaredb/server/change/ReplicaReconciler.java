@@ -4,12 +4,13 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.meta.MergePhase;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -20,8 +21,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Repairs the effects of a split or merge that a store has skipped through a snapshot: it creates
@@ -31,7 +34,6 @@ import org.slf4j.LoggerFactory;
 public final class ReplicaReconciler {
     private static final Logger log = LoggerFactory.getLogger(ReplicaReconciler.class);
     private static final long OWN_STORE = 0;
-    private static final int MAX_FROZEN_SWEEPS = 8;
 
     private final ControlLoop loop;
     private final PeerRegistry regions;
@@ -43,14 +45,15 @@ public final class ReplicaReconciler {
     /** The unresponsive peers that are known to exist. */
     private final Set<Peer> existing = new HashSet<>();
 
-    private final Map<RegionPeer, Integer> frozenSweeps = new HashMap<>();
+    private final LogRateLimiter warnings = new LogRateLimiter();
     private CompletableFuture<?> peerSearch = CompletableFuture.completedFuture(null);
     private Set<RegionPeer> stalled = Set.of(); // as of the last sweep
 
     /**
      * Creates a reconciler.
      *
-     * @param routes returns PD's descriptor of the region with a key; may block
+     * @param routes returns PD's descriptor of the region with a key, or none if PD is unavailable;
+     *     may block
      */
     public ReplicaReconciler(
             ControlLoop loop,
@@ -67,7 +70,6 @@ public final class ReplicaReconciler {
 
     /** Starts the work that is due, without waiting for it. */
     void sweep() {
-        transferFrozenLeaders();
         Set<RegionPeer> before = stalled;
         stalled =
                 regions.all().stream()
@@ -84,13 +86,7 @@ public final class ReplicaReconciler {
             peerSearch =
                     loop.offload(() -> findSilentPeers(suspects))
                             .thenAcceptAsync(this::createMissing, loop)
-                            .whenComplete((unused, failure) -> {
-                                if (failure != null) {
-                                    log.warn(
-                                            "could not search for missing replicas and will retry: {}",
-                                            Futures.unwrap(failure).toString());
-                                }
-                            });
+                            .whenComplete((unused, failure) -> logFailure(failure));
         }
     }
 
@@ -123,20 +119,6 @@ public final class ReplicaReconciler {
                 .forEach((store, peers) -> startFor(store, peers, this::createIfMissing));
     }
 
-    /** A frozen leader does not learn of an abort if its store's replica of the target is stuck. */
-    private void transferFrozenLeaders() {
-        List<RegionPeer> frozen =
-                regions.all().stream()
-                        .filter(each -> each.isLeader() && each.mergePhase() == MergePhase.FROZEN)
-                        .toList();
-        frozenSweeps.keySet().retainAll(frozen);
-        for (RegionPeer leader : frozen) {
-            if (frozenSweeps.merge(leader, 1, Integer::sum) % MAX_FROZEN_SWEEPS == 0) {
-                var unused = loop.offload(() -> leader.group().transferLeadership());
-            }
-        }
-    }
-
     private CompletableFuture<?> removeIfMerged(RegionPeer replica) {
         return loop.offload(() -> routes.apply(replica.range().startInclusive()))
                 .thenComposeAsync(
@@ -151,7 +133,7 @@ public final class ReplicaReconciler {
                 .handleAsync(
                         (unused, failure) -> {
                             if (failure != null && !storeAdmin.hasResponded(failure)) {
-                                throw new CompletionException(failure);
+                                throw new CompletionException(Futures.unwrap(failure));
                             }
                             return failure == null && existing.add(silent.getKey());
                         },
@@ -171,10 +153,23 @@ public final class ReplicaReconciler {
         done.whenCompleteAsync(
                 (unused, failure) -> {
                     busyStores.remove(store);
-                    if (failure != null) {
-                        log.debug("reconciling replicas failed and will be retried", failure);
-                    }
+                    logFailure(failure);
                 },
                 loop);
+    }
+
+    /** An unavailable or removed store is expected, and the health check reports it. */
+    private void logFailure(@Nullable Throwable failure) {
+        if (failure == null) {
+            return;
+        }
+        Throwable cause = Futures.unwrap(failure);
+        boolean isExpected =
+                cause instanceof ChangeRejectedException
+                        || cause instanceof ChangeFailedException
+                        || cause instanceof IllegalArgumentException;
+        log.atLevel(!isExpected && warnings.isDue() ? Level.WARN : Level.DEBUG)
+                .setCause(cause)
+                .log("reconciling replicas failed and will be retried");
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
@@ -32,6 +33,9 @@ public interface StoreAdminClient {
 
     /** Calls {@link ReplicaFlusher#flushLocal} on the peer's store. */
     CompletableFuture<?> flush(RegionId region, Peer peer, long index);
+
+    /** Calls {@link RangeChangeCoordinator#releaseSource} on a store. */
+    CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt);
 
     /** Returns the banned stores that another store knows, or none if its address is unknown. */
     CompletableFuture<List<Long>> lostStores(long storeId);

@@ -1,5 +1,6 @@
 package io.flaredb.server.placement;
 
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.proto.meta.Peer;
@@ -13,6 +14,7 @@ import io.flaredb.proto.region.FlushReplicaRequest;
 import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
+import io.flaredb.proto.region.ReleaseMergeSourceRequest;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.change.StoreAdminClient;
@@ -144,6 +146,18 @@ public final class GrpcStoreAdminClient implements StoreAdminClient {
                         .setPeer(peer)
                         .setIndex(index);
         return start(peer.getStoreId(), stub -> stub.flushReplica(request.build()));
+    }
+
+    @Override
+    public CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt) {
+        var request =
+                ReleaseMergeSourceRequest.newBuilder()
+                        .setClusterId(clusterId)
+                        .setRegionId(attempt.id().value());
+        request.getEpochBuilder()
+                .setVersion(attempt.version())
+                .setConfVersion(attempt.confVersion());
+        return start(storeId, stub -> stub.releaseMergeSource(request.build()).getReleased());
     }
 
     @Override

@@ -2,6 +2,7 @@ package io.flaredb.server.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RegionError;
@@ -24,6 +25,8 @@ import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.proto.region.MergeRegionRequest;
 import io.flaredb.proto.region.MergeRegionResponse;
+import io.flaredb.proto.region.ReleaseMergeSourceRequest;
+import io.flaredb.proto.region.ReleaseMergeSourceResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
 import io.flaredb.proto.region.SplitRegionRequest;
@@ -184,6 +187,26 @@ public final class RegionService extends FlareRegionImplBase {
                                         request.getPeer(),
                                         request.getIndex())
                                 .thenApply(unused -> FlushReplicaResponse.getDefaultInstance()));
+    }
+
+    @Override
+    public void releaseMergeSource(
+            ReleaseMergeSourceRequest request, StreamObserver<ReleaseMergeSourceResponse> out) {
+        var attempt =
+                new MergeSource(
+                        new RegionId(request.getRegionId()),
+                        request.getEpoch().getVersion(),
+                        request.getEpoch().getConfVersion());
+        var response = ReleaseMergeSourceResponse.newBuilder();
+        run(
+                request,
+                request.getClusterId(),
+                out,
+                null,
+                () ->
+                        rangeChanges
+                                .releaseSource(attempt)
+                                .thenApply(released -> response.setReleased(released).build()));
     }
 
     @Override

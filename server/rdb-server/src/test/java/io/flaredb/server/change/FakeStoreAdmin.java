@@ -1,5 +1,6 @@
 package io.flaredb.server.change;
 
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.GetMembershipResponse;
@@ -52,6 +53,11 @@ final class FakeStoreAdmin implements StoreAdminClient {
     @Override
     public CompletableFuture<List<Long>> lostStores(long storeId) {
         return CompletableFuture.completedFuture(List.of());
+    }
+
+    @Override
+    public CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt) {
+        return CompletableFuture.completedFuture(false);
     }
 
     @Override

@@ -10,10 +10,15 @@ import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.meta.MergePhase;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Scripted splits, merges and replica moves. */
 class SimulatedScenariosTest extends SimulatedScenario {
@@ -277,6 +282,70 @@ class SimulatedScenariosTest extends SimulatedScenario {
 
                     assertThat(cluster.replicas()).hasSize(1);
                 });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2})
+    void removedReplicaIsDeletedWhileItsFormerPeersAreDown(int downPeers) {
+        simulate(
+                4,
+                () -> {
+                    pauseSchedulers();
+                    setPaused("repair", true);
+                    lead("a", 3);
+                    cluster.store(1).crash(30 * SECOND);
+                    removePeer("a", 1);
+                    complete(addPeer("a", 4));
+                    lead("a", 4);
+                    List.of(2, 3).forEach(store -> removePeer("a", store));
+                    IntStream.range(0, downPeers)
+                            .forEach(i -> cluster.store(2 + i).crash(600 * SECOND));
+
+                    cluster.world.run(60 * SECOND);
+
+                    assertThat(cluster.store(1).isUp()).isTrue();
+                    assertThat(cluster.store(1).replicas()).isEmpty();
+                });
+    }
+
+    /**
+     * Store 1 leads the target and store 2 the source. Each can miss the other region's steps,
+     * because its replica of that region receives no entries.
+     */
+    @ParameterizedTest
+    @CsvSource({"false, true", "true, false", "true, true"})
+    void abortedMergeEndsAlthoughALeadersStoreHasAStuckReplica(
+            boolean isSourceStuck, boolean isTargetStuck) {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "m");
+                    setPaused("repair", true);
+                    RegionPeer target = leaderOf("a");
+                    RegionPeer source = leaderOf("m");
+                    cluster.observe((unused, transition) -> {
+                        if (transition.state().name().equals("PREPARING")) {
+                            disconnect(1, source.id(), isSourceStuck);
+                            disconnect(2, target.id(), isTargetStuck);
+                        }
+                    });
+                    var merge = merge("a", "m");
+                    runUntil(merge::isDone);
+                    assertThat(merge).isCompletedExceptionally();
+
+                    cluster.world.run(20 * SECOND);
+
+                    assertThat(List.of(leaderOf("a").mergePhase(), leaderOf("m").mergePhase()))
+                            .containsOnly(MergePhase.NONE);
+                    assertThat(count("MergeStep FINISH")).isPositive();
+                });
+    }
+
+    private void disconnect(long store, RegionId region, boolean isStuck) {
+        cluster.store(store).replicas().stream()
+                .filter(replica -> isStuck && replica.id().equals(region))
+                .flatMap(replica -> SimulatedCluster.groupOf(replica).stream())
+                .forEach(group -> group.disconnect(600 * SECOND));
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.flaredb.it.simulation.cluster;
 import com.google.common.base.Throwables;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.kv.command.MergeSource;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -57,6 +58,11 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
     @Override
     public CompletableFuture<List<Long>> lostStores(long storeId) {
         return CompletableFuture.completedFuture(List.of());
+    }
+
+    @Override
+    public CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt) {
+        return call(storeId, node -> node.rangeChanges().releaseSource(attempt));
     }
 
     @Override
