@@ -5,6 +5,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.control.ChangeFailedException;
+import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -29,6 +30,15 @@ abstract class ConfChange extends RegionChange<Region> {
         super(context, region);
         this.before = before;
         this.peer = peer;
+    }
+
+    /** This replica may have lost and regained the leadership since the change was decided. */
+    final void checkPeersUnchanged() {
+        checkNotMerging(region);
+        if (!DescriptorSync.hasSamePeers(DescriptorSync.votersOf(region), before.getPeersList())) {
+            throw RegionErrors.serverIsBusy(
+                    BUSY_BACKOFF, "another leader has changed the peers of region " + region.id());
+        }
     }
 
     /**

@@ -56,7 +56,14 @@ public final class DescriptorSync {
         region.propose(new RaftCommand.UpdateRegion(Bytes.wrap(next.toByteArray())));
     }
 
-    private static boolean hasSamePeers(List<Peer> first, List<Peer> second) {
+    /** Returns the voters of the Raft configuration, or none unless the replica leads. */
+    static List<Peer> votersOf(RegionPeer region) {
+        return region.query(RaftGroup::voters, List.<RaftPeer>of()).stream()
+                .map(RegionDescriptors::protoPeer)
+                .toList();
+    }
+
+    static boolean hasSamePeers(List<Peer> first, List<Peer> second) {
         return first.size() == second.size() && first.containsAll(second);
     }
 
@@ -69,10 +76,7 @@ public final class DescriptorSync {
      *     time
      */
     static CompletableFuture<Region> await(ControlLoop loop, RegionPeer region) {
-        List<Peer> voters =
-                region.query(RaftGroup::voters, List.<RaftPeer>of()).stream()
-                        .map(RegionDescriptors::protoPeer)
-                        .toList();
+        List<Peer> voters = votersOf(region);
         if (voters.isEmpty()) {
             throw RegionErrors.notLeader(region, region.state().leader());
         }

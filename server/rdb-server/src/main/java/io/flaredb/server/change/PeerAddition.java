@@ -83,7 +83,7 @@ final class PeerAddition extends ConfChange {
     }
 
     private void addVoter() {
-        checkNotMerging(region);
+        checkPeersUnchanged();
         region.checkEpochVersion(before.getEpoch().getVersion());
         attemptStartNanos = loop.scheduler().nanoTime();
         enter(

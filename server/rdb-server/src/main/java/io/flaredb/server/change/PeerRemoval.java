@@ -65,7 +65,7 @@ final class PeerRemoval extends ConfChange {
                     next -> fail(RegionErrors.notLeader(region, next.leader())));
             return;
         }
-        checkNotMerging(region);
+        checkPeersUnchanged();
         // An unresponsive store would delay the result. It cleans up on its own later.
         Consumer<Region> last = alive.contains(peer) ? this::destroy : this::finish;
         enter(

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
@@ -178,6 +179,32 @@ class SimulatedScenariosTest extends SimulatedScenario {
                     } while (interrupted);
                     assertThat(count("PeerAddition FAILED")).isPositive();
                     assertThat(leaderOf("a").descriptor().getPeersList()).hasSize(3);
+                });
+    }
+
+    /** The addition was decided on peers that the other leader has changed. */
+    @Test
+    void peerIsNotAddedAfterAnotherLeaderHasChangedThePeers() {
+        simulate(
+                5,
+                () -> {
+                    createRegions("a");
+                    setPaused("repair", true);
+                    cluster.store(4).process().pause(5 * SECOND);
+                    RegionPeer first = leaderOf("a");
+                    var addition = addPeer("a", 4);
+                    runUntil(() -> count("PeerAddition CREATING_REPLICA") == 1);
+                    electFollower(first.id());
+                    runUntil(() -> !first.isLeader());
+                    complete(addPeer("a", 5));
+                    lead("a", 1);
+                    assertThat(addition).isNotDone();
+
+                    runUntil(addition::isDone);
+
+                    assertThat(leaderOf("a").descriptor().getPeersList())
+                            .extracting(Peer::getStoreId)
+                            .containsExactlyInAnyOrder(1L, 2L, 3L, 5L);
                 });
     }
 
