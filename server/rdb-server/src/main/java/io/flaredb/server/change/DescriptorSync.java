@@ -53,7 +53,15 @@ public final class DescriptorSync {
                         .clearPeers()
                         .addAllPeers(members)
                         .build();
-        region.propose(new RaftCommand.UpdateRegion(Bytes.wrap(next.toByteArray())));
+        RaftCommand update = new RaftCommand.UpdateRegion(Bytes.wrap(next.toByteArray()));
+        if (members.containsAll(descriptor.getPeersList())) {
+            region.propose(update);
+            return;
+        }
+        // The update makes a removed peer delete its replica, whose vote the joint configuration
+        // still needs. The members change while the leader applies the joint entry. Once that entry
+        // is applied, the log has the final configuration, and the update follows it.
+        region.group().catchUp().thenRun(() -> region.propose(update));
     }
 
     /** Returns the voters of the Raft configuration, or none unless the replica leads. */
