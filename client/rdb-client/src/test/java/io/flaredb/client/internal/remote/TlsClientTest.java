@@ -35,6 +35,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.cert.Certificate;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -131,6 +132,21 @@ class TlsClientTest {
         awaitStreamsWith(withCertificate, alice.certificate());
         certificates.renew(alice);
         awaitStreamsWith(withCertificate, alice.certificate());
+    }
+
+    /** The client has no certificate, so the server has no reason to close its connections. */
+    @Test
+    void leavesAServerWhoseCaIsRemoved() {
+        FlareDb db = connect(node.address(), tls());
+        db.raw().put(KEY, VALUE);
+
+        certificates.addCa();
+        certificates.removeOldCas();
+
+        await().atMost(Duration.ofSeconds(60))
+                .untilAsserted(() ->
+                        assertThatThrownBy(() -> db.raw().get(KEY))
+                                .hasMessageContaining("is not from a trusted CA"));
     }
 
     @Test
