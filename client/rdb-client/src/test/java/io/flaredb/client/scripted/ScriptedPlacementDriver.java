@@ -22,6 +22,8 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.ScanRegionsResponse;
+import io.flaredb.proto.pd.SetReplicasRequest;
+import io.flaredb.proto.pd.SetReplicasResponse;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
@@ -58,6 +60,7 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
     /** If it is not null, the leader to which this server redirects route lookups. */
     public volatile @Nullable String redirect;
 
+    public final AtomicInteger changes = new AtomicInteger();
     public final AtomicInteger lookups = new AtomicInteger();
     public final AtomicInteger scans = new AtomicInteger(); // counted after responding
     public final List<Integer> timestampCounts = new CopyOnWriteArrayList<>();
@@ -171,6 +174,12 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
                                         .toList())
                         .build());
         scans.incrementAndGet();
+    }
+
+    /** Never responds. */
+    @Override
+    public void setReplicas(SetReplicasRequest request, StreamObserver<SetReplicasResponse> out) {
+        changes.incrementAndGet();
     }
 
     @Override

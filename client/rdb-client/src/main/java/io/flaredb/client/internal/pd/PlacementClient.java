@@ -38,6 +38,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.LongFunction;
 import java.util.stream.Stream;
@@ -178,7 +179,7 @@ public final class PlacementClient {
             String unknownOutcome,
             Duration minAttempt,
             Deadline deadline) {
-        AtomicBoolean maybeApplied = new AtomicBoolean();
+        AtomicReference<@Nullable Throwable> unresolved = new AtomicReference<>();
         return callWithRetry(
                         deadline,
                         minAttempt,
@@ -198,18 +199,24 @@ public final class PlacementClient {
                                                         instanceof CallFailedException failed
                                                 && failed.maybeSent()
                                                 && !ErrorClassifier.isDenial(failed.status())) {
-                                            maybeApplied.set(true);
+                                            unresolved.set(Futures.unwrap(error));
                                         }
                                     });
                         })
                 .exceptionally(error -> {
                     Throwable cause = Futures.unwrap(error);
-                    throw (cause instanceof UnavailableException
-                                            || cause instanceof AccessDeniedException)
-                                    && maybeApplied.get()
-                            ? new OutcomeUnknownException(
-                                    unknownOutcome + ": " + cause.getMessage(), cause)
-                            : new CompletionException(cause);
+                    Throwable sent = unresolved.get();
+                    if (sent == null
+                            || !(cause instanceof UnavailableException
+                                    || cause instanceof AccessDeniedException)) {
+                        throw new CompletionException(cause);
+                    }
+                    // A later attempt may not have been sent, which says nothing about the outcome.
+                    String reason =
+                            cause instanceof UnavailableException
+                                    ? sent.getMessage() + deadline.remoteTimeoutSuffix()
+                                    : cause.getMessage();
+                    throw new OutcomeUnknownException(unknownOutcome + ": " + reason, cause);
                 });
     }
 

@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
@@ -53,6 +54,26 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
                                 + placementServer.address()
                                 + " cannot be reached: connection refused"
                                 + " (gave up after 3 s)");
+    }
+
+    @Test
+    void explainsAnUnknownOutcomeByTheAttemptThatWasSent() {
+        FlareDb client = shortTimeoutClient();
+        var change =
+                CompletableFuture.runAsync(
+                        () -> client.cluster().setReplicas(3), task -> new Thread(task).start());
+        await().until(() -> placement.changes.get() > 0);
+
+        placementServer.stop();
+
+        assertThatThrownBy(change::join)
+                .cause()
+                .isInstanceOf(OutcomeUnknownException.class)
+                .hasMessageStartingWith(
+                        "the number of replicas may have been changed: placement driver at "
+                                + placementServer.address())
+                .hasMessageNotContainingAny("cannot be reached", "was not contacted")
+                .hasMessageContaining("gave up after 3 s");
     }
 
     @Test
