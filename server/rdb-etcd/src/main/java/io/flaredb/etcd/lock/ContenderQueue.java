@@ -16,6 +16,9 @@ import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest.FilterType;
+import java.util.Objects;
+import java.util.function.LongPredicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -23,6 +26,10 @@ import org.slf4j.LoggerFactory;
 /**
  * The contenders for a lock or an election. Each has the key {@code NAME/LEASE}, with the lease in
  * hexadecimal. The one with the lowest {@code create_revision} is the holder.
+ *
+ * <p>A deletion can be applied after its call has ended and the same lease has joined again. Every
+ * join therefore writes the key, and every deletion requires that the key was not written after a
+ * revision that its call has seen.
  */
 record ContenderQueue(RecipeCall call, ByteString name) {
     private static final Logger LOG = LoggerFactory.getLogger(ContenderQueue.class);
@@ -30,16 +37,22 @@ record ContenderQueue(RecipeCall call, ByteString name) {
     /**
      * A key in the queue.
      *
-     * @param hasValue whether the key has the requested value
+     * @param lastRevision the revision at which this call has last seen the key
+     * @param isNew whether this call has created the key
      * @param header that of the transaction that has created or found the key
      * @param isHolder whether no key preceded it then
      */
     record Contender(
             ByteString key,
             long createRevision,
-            boolean hasValue,
+            long lastRevision,
+            boolean isNew,
             ResponseHeader header,
-            boolean isHolder) {}
+            boolean isHolder) {
+        Contender withLastRevision(long revision) {
+            return new Contender(key, createRevision, revision, isNew, header, isHolder);
+        }
+    }
 
     ByteString start() {
         return name.concat(ByteString.copyFromUtf8("/"));
@@ -78,55 +91,97 @@ record ContenderQueue(RecipeCall call, ByteString name) {
                 .setRequestPut(PutRequest.newBuilder().setKey(key).setValue(value).setLease(lease));
     }
 
-    /** Adds a lease's key, unless it exists. */
-    Contender join(long lease, ByteString value) {
+    /**
+     * Adds a lease's key, or writes it again if an earlier call has added it.
+     *
+     * @param value null keeps the value of an existing key
+     */
+    Contender join(long lease, @Nullable ByteString value) {
         ByteString key = start().concat(ByteString.copyFromUtf8(Long.toString(lease, 16)));
+        RequestOp.Builder put =
+                put(key, Objects.requireNonNullElse(value, ByteString.EMPTY), lease);
+        while (true) {
+            Contender own = createOrFind(key, put);
+            if (own.isNew()) {
+                return own;
+            }
+            // After an abort, the key may belong to a later call, so it must not be abandoned.
+            call.checkNotAborted();
+            RequestOp.Builder rewrite = put.clone();
+            rewrite.getRequestPutBuilder().setIgnoreValue(value == null);
+            TxnResponse response =
+                    abandonOnFailure(
+                            own,
+                            () ->
+                                    call.txn(
+                                            ifCreatedAt(key, own.createRevision())
+                                                    .addSuccess(rewrite)));
+            if (response.getSucceeded()) {
+                return own.withLastRevision(response.getHeader().getRevision());
+            }
+        }
+    }
+
+    private Contender createOrFind(ByteString key, RequestOp.Builder put) {
         var getHolder = RequestOp.newBuilder().setRequestRange(first().setKeysOnly(true));
         TxnResponse response =
-                call.txn(
+                call.txnDespiteAbort(
                         ifCreatedAt(key, 0)
-                                .addSuccess(put(key, value, lease))
+                                .addSuccess(put)
                                 .addSuccess(getHolder)
                                 .addFailure(
-                                        RequestOp.newBuilder()
-                                                .setRequestRange(
-                                                        RangeRequest.newBuilder().setKey(key)))
+                                        RequestOp.newBuilder().setRequestRange(withoutValue(key)))
                                 .addFailure(getHolder));
-        KeyValue own =
+        long revision = response.getHeader().getRevision();
+        long createRevision =
                 response.getSucceeded()
-                        ? KeyValue.newBuilder()
-                                .setCreateRevision(response.getHeader().getRevision())
-                                .setValue(value)
-                                .build()
-                        : response.getResponses(0).getResponseRange().getKvs(0);
+                        ? revision
+                        : response.getResponses(0).getResponseRange().getKvs(0).getCreateRevision();
         KeyValue holder = response.getResponses(1).getResponseRange().getKvs(0);
         return new Contender(
                 key,
-                own.getCreateRevision(),
-                own.getValue().equals(value),
+                createRevision,
+                revision,
+                response.getSucceeded(),
                 response.getHeader(),
-                holder.getCreateRevision() == own.getCreateRevision());
+                holder.getCreateRevision() == createRevision);
+    }
+
+    private static RangeRequest.Builder withoutValue(ByteString key) {
+        return RangeRequest.newBuilder().setKey(key).setKeysOnly(true);
     }
 
     /**
      * Waits until no key precedes a contender. A wait that fails or is cancelled deletes its key.
      *
-     * @return the header of a read that has found the contender to be the holder, or null if its
+     * @return the header of a request that has found the contender to be the holder, or null if its
      *     key has been deleted
      */
     @Nullable ResponseHeader awaitTurn(Contender contender) {
+        return this.<@Nullable ResponseHeader>abandonOnFailure(
+                contender,
+                () -> {
+                    call.checkNotAborted();
+                    if (contender.isHolder()) {
+                        return contender.header();
+                    }
+                    awaitPredecessors(contender);
+                    RangeResponse own = call.rangeWithRetries(withoutValue(contender.key()));
+                    // A key that was created again is at the end of the queue.
+                    return own.getKvsCount() == 1
+                                    && own.getKvs(0).getCreateRevision()
+                                            == contender.createRevision()
+                            ? own.getHeader()
+                            : null;
+                });
+    }
+
+    private <T extends @Nullable Object> T abandonOnFailure(Contender contender, Supplier<T> step) {
         try {
-            awaitPredecessors(contender);
-            RangeResponse own =
-                    call.rangeWithRetries(
-                            RangeRequest.newBuilder().setKey(contender.key()).setKeysOnly(true));
-            // A key that was created again is at the end of the queue.
-            return own.getKvsCount() == 1
-                            && own.getKvs(0).getCreateRevision() == contender.createRevision()
-                    ? own.getHeader()
-                    : null;
+            return step.get();
         } catch (EtcdException e) {
-            if (!call.isServerStopping()) { // the deletion could overtake a retry on another node
+            // An earlier call may hold the lock, and a retry on another node keeps its place.
+            if ((contender.isNew() || !contender.isHolder()) && !call.isServerStopping()) {
                 abandon(contender);
             }
             throw e;
@@ -155,24 +210,43 @@ record ContenderQueue(RecipeCall call, ByteString name) {
         }
     }
 
-    /** Tries to delete a contender's key. */
-    void abandon(Contender contender) {
+    private void abandon(Contender contender) {
         try {
-            var unused = leave(call, contender.key(), contender.createRevision());
+            var unused =
+                    call.txnDespiteAbort(deletionOf(contender.key(), contender.lastRevision()));
         } catch (EtcdException e) {
             LOG.debug("the key of an abandoned wait remains until its lease ends", e);
         }
     }
 
-    /** Deletes a key if it has a {@code create_revision}. */
-    static ResponseHeader leave(RecipeCall call, ByteString key, long createRevision) {
-        return call.txn(
-                        ifCreatedAt(key, createRevision)
-                                .addSuccess(
-                                        RequestOp.newBuilder()
-                                                .setRequestDeleteRange(
-                                                        DeleteRangeRequest.newBuilder()
-                                                                .setKey(key))))
-                .getHeader();
+    /** Deletes a key if its {@code create_revision} passes a test. */
+    static ResponseHeader leave(RecipeCall call, ByteString key, LongPredicate createRevision) {
+        LongPredicate isOwn = createRevision;
+        while (true) {
+            RangeResponse own = call.range(withoutValue(key));
+            if (own.getKvsCount() == 0 || !isOwn.test(own.getKvs(0).getCreateRevision())) {
+                return own.getHeader();
+            }
+            isOwn = created -> created == own.getKvs(0).getCreateRevision();
+            TxnResponse response = call.txn(deletionOf(key, own.getHeader().getRevision()));
+            if (response.getSucceeded()) {
+                return response.getHeader();
+            }
+        }
+    }
+
+    /** Returns a transaction that deletes a key unless it was written after a revision. */
+    private static TxnRequest.Builder deletionOf(ByteString key, long lastRevision) {
+        return TxnRequest.newBuilder()
+                .addCompare(
+                        Compare.newBuilder()
+                                .setKey(key)
+                                .setTarget(Compare.CompareTarget.MOD)
+                                .setResult(Compare.CompareResult.LESS)
+                                .setModRevision(lastRevision + 1))
+                .addSuccess(
+                        RequestOp.newBuilder()
+                                .setRequestDeleteRange(
+                                        DeleteRangeRequest.newBuilder().setKey(key)));
     }
 }

@@ -1,8 +1,6 @@
 package io.flaredb.etcd.lock;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.etcd.lock.ContenderQueue.Contender;
-import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.CampaignRequest;
 import io.flaredb.etcd.proto.CampaignResponse;
 import io.flaredb.etcd.proto.ElectionGrpc;
@@ -65,47 +63,36 @@ public final class EtcdElectionService implements BindableService {
                         .setRev(own.createRevision())
                         .setLease(lease)
                         .build();
-        if (!own.hasValue()) {
-            try {
-                var unused = setValue(leader, request.getValue(), call);
-            } catch (EtcdException e) {
-                queue.abandon(own);
-                throw e;
-            }
-        }
-        if (!own.isHolder() && queue.awaitTurn(own) == null) {
+        if (queue.awaitTurn(own) == null) {
             throw RecipeCall.error(NOT_LEADER); // etcd would report a second leader
         }
         return CampaignResponse.newBuilder().setHeader(own.header()).setLeader(leader).build();
     }
 
-    private static ProclaimResponse proclaim(ProclaimRequest request, RecipeCall call) {
+    static ProclaimResponse proclaim(ProclaimRequest request, RecipeCall call) {
         requireLeader(request.hasLeader());
-        return ProclaimResponse.newBuilder()
-                .setHeader(setValue(request.getLeader(), request.getValue(), call))
-                .build();
-    }
-
-    private static ResponseHeader setValue(LeaderKey leader, ByteString value, RecipeCall call) {
+        LeaderKey leader = request.getLeader();
         TxnResponse response =
                 call.txn(
                         ContenderQueue.ifCreatedAt(leader.getKey(), leader.getRev())
                                 .addSuccess(
                                         ContenderQueue.put(
                                                 leader.getKey(),
-                                                value,
+                                                request.getValue(),
                                                 call.leaseOrNew(leader.getLease()))));
         if (!response.getSucceeded()) {
             throw RecipeCall.error(NOT_LEADER);
         }
-        return response.getHeader();
+        return ProclaimResponse.newBuilder().setHeader(response.getHeader()).build();
     }
 
-    private static ResignResponse resign(ResignRequest request, RecipeCall call) {
+    static ResignResponse resign(ResignRequest request, RecipeCall call) {
         requireLeader(request.hasLeader());
         LeaderKey leader = request.getLeader();
         return ResignResponse.newBuilder()
-                .setHeader(ContenderQueue.leave(call, leader.getKey(), leader.getRev()))
+                .setHeader(
+                        ContenderQueue.leave(
+                                call, leader.getKey(), created -> created == leader.getRev()))
                 .build();
     }
 

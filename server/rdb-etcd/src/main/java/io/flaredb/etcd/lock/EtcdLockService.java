@@ -1,6 +1,5 @@
 package io.flaredb.etcd.lock;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.etcd.lock.ContenderQueue.Contender;
 import io.flaredb.etcd.proto.LockGrpc;
 import io.flaredb.etcd.proto.LockRequest;
@@ -27,19 +26,19 @@ public final class EtcdLockService implements BindableService {
                 .build();
     }
 
-    private static LockResponse lock(LockRequest request, RecipeCall call) {
+    static LockResponse lock(LockRequest request, RecipeCall call) {
         ContenderQueue queue = new ContenderQueue(call, request.getName());
-        Contender own = queue.join(call.leaseOrNew(request.getLease()), ByteString.EMPTY);
-        ResponseHeader header = own.isHolder() ? own.header() : queue.awaitTurn(own);
+        Contender own = queue.join(call.leaseOrNew(request.getLease()), null);
+        ResponseHeader header = queue.awaitTurn(own);
         if (header == null) {
             throw RecipeCall.error("mutex: session is expired");
         }
         return LockResponse.newBuilder().setHeader(header).setKey(own.key()).build();
     }
 
-    private static UnlockResponse unlock(UnlockRequest request, RecipeCall call) {
+    static UnlockResponse unlock(UnlockRequest request, RecipeCall call) {
         return UnlockResponse.newBuilder()
-                .setHeader(call.delete(request.getKey()).getHeader())
+                .setHeader(ContenderQueue.leave(call, request.getKey(), unused -> true))
                 .build();
     }
 }

@@ -1,10 +1,7 @@
 package io.flaredb.etcd.lock;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
-import io.flaredb.etcd.proto.DeleteRangeRequest;
-import io.flaredb.etcd.proto.DeleteRangeResponse;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
@@ -122,18 +119,16 @@ final class RecipeCall {
                         .getID();
     }
 
-    /** An abort does not end this wait, so a later cleanup cannot overtake the write. */
+    /** An abort ends the retries, but an attempt in flight may still be applied. */
     TxnResponse txn(TxnRequest.Builder request) {
-        return join(kv.txn(request.build(), context).thenCompose(KvResponse::toMessage));
+        return join(kv.txn(request.build(), abortableContext).thenCompose(KvResponse::toMessage));
     }
 
-    /** An abort ends the retries, which could otherwise release a later lock of the same lease. */
-    DeleteRangeResponse delete(ByteString key) {
-        return join(
-                kv.deleteRange(
-                                DeleteRangeRequest.newBuilder().setKey(key).build(),
-                                abortableContext)
-                        .thenCompose(KvResponse::toMessage));
+    /**
+     * Ignores an abort. This is for a cleanup, and for a write whose outcome a cleanup must know.
+     */
+    TxnResponse txnDespiteAbort(TxnRequest.Builder request) {
+        return join(kv.txn(request.build(), context).thenCompose(KvResponse::toMessage));
     }
 
     RangeResponse range(RangeRequest.Builder request) {
@@ -175,14 +170,18 @@ final class RecipeCall {
     void awaitUntil(BooleanSupplier condition) {
         waiter = Thread.currentThread();
         while (true) {
-            Status status = abortStatus.get();
-            if (status != null) {
-                throw new EtcdException(status);
-            }
+            checkNotAborted();
             if (condition.getAsBoolean()) {
                 return;
             }
             LockSupport.park(this);
+        }
+    }
+
+    void checkNotAborted() {
+        Status status = abortStatus.get();
+        if (status != null) {
+            throw new EtcdException(status);
         }
     }
 

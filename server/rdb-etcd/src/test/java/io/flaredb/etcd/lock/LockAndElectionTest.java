@@ -43,6 +43,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -163,29 +164,90 @@ class LockAndElectionTest {
     /** A late attempt could release the next lock of the same lease, which has the same key. */
     @Test
     void cancelledUnlockStartsNoAttempt() throws Exception {
-        StoreServer store = keySpace.cluster().store();
-        var client =
-                new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
-        var binder =
-                new CallBinder(new EventLoops(), store.responseBudget(), EtcdRequestLimits.DEFAULT);
         var holder = result(lock(keySpace.channel(), "cancel", 0x38));
-        try (var watches =
-                new EtcdWatchDispatcher(
-                        client, store.node().watches().resources(), EtcdWatchLimits.DEFAULT)) {
-            var call =
-                    new RecipeCall(
-                            new EtcdKvService(client, binder),
-                            new EtcdLeaseService(client, binder),
-                            watches,
-                            CallerIdentity.current(),
-                            "EtcdUnlock",
-                            new RecipeMemory(1));
-            call.abort(Status.CANCELLED);
+        var request = UnlockRequest.newBuilder().setKey(holder.getKey()).build();
 
-            assertThatThrownBy(() -> call.delete(holder.getKey()))
-                    .isInstanceOf(EtcdException.class);
-        }
+        assertIsCancelled(call -> EtcdLockService.unlock(request, call));
+
         awaitKeys("cancel/38", 1);
+    }
+
+    @Test
+    void cancelledResignAndProclaimStartNoAttempt() throws Exception {
+        LeaderKey leader = result(campaign("resign", 0x39, "first")).getLeader();
+        var proclamation = ProclaimRequest.newBuilder().setLeader(leader).build();
+        var resignation = ResignRequest.newBuilder().setLeader(leader).build();
+
+        assertIsCancelled(call -> EtcdElectionService.proclaim(proclamation, call));
+        assertIsCancelled(call -> EtcdElectionService.resign(resignation, call));
+
+        assertThat(EtcdRequests.entries(keySpace.kv().range(get("resign/39").build()).getKvsList()))
+                .containsExactly("resign/39=first");
+    }
+
+    @Test
+    void cancelledLockReleasesAFreeLockButNotOneThatItsLeaseAlreadyHolds() throws Exception {
+        result(lock(keySpace.channel(), "held", 0x3a));
+
+        assertIsCancelled(call -> EtcdLockService.lock(lockRequest("free", 0x3a), call));
+        assertIsCancelled(call -> EtcdLockService.lock(lockRequest("held", 0x3a), call));
+
+        assertThat(keySpace.kv().range(get("free/3a").build()).getCount()).isZero();
+        assertThat(keySpace.kv().range(get("held/3a").build()).getCount()).isOne();
+    }
+
+    @Test
+    void lateCleanupOfACancelledWaitSparesTheNextLockOfItsLease() throws Exception {
+        var holder = result(lock(keySpace.channel(), "late", 0x3b));
+        keySpace.leases()
+                .leaseGrant(LeaseGrantRequest.newBuilder().setID(0x3c).setTTL(600).build());
+        try (var watches = newDispatcher()) {
+            RecipeCall call = newCall(watches);
+            var queue = new ContenderQueue(call, copyFromUtf8("late"));
+            var cancelled = queue.join(0x3c, copyFromUtf8(""));
+            call.abort(Status.CANCELLED);
+            unlock(keySpace.channel(), holder);
+            result(LockGrpc.newFutureStub(keySpace.channel()).lock(lockRequest("late", 0x3c)));
+
+            assertThatThrownBy(() -> queue.awaitTurn(cancelled)).isInstanceOf(EtcdException.class);
+        }
+
+        assertThat(keySpace.kv().range(get("late/3c").build()).getCount()).isOne();
+    }
+
+    private static void assertIsCancelled(Consumer<RecipeCall> method) {
+        try (var watches = newDispatcher()) {
+            RecipeCall call = newCall(watches);
+            call.abort(Status.CANCELLED);
+            assertThatThrownBy(() -> method.accept(call)).isInstanceOf(EtcdException.class);
+        }
+    }
+
+    private static KeySpaceClient newClient() {
+        return new KeySpaceClient(
+                keySpace.cluster().store().node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+    }
+
+    private static EtcdWatchDispatcher newDispatcher() {
+        return new EtcdWatchDispatcher(
+                newClient(),
+                keySpace.cluster().store().node().watches().resources(),
+                EtcdWatchLimits.DEFAULT);
+    }
+
+    private static RecipeCall newCall(EtcdWatchDispatcher watches) {
+        var binder =
+                new CallBinder(
+                        new EventLoops(),
+                        keySpace.cluster().store().responseBudget(),
+                        EtcdRequestLimits.DEFAULT);
+        return new RecipeCall(
+                new EtcdKvService(newClient(), binder),
+                new EtcdLeaseService(newClient(), binder),
+                watches,
+                CallerIdentity.current(),
+                "EtcdLock",
+                new RecipeMemory(1));
     }
 
     @Test
