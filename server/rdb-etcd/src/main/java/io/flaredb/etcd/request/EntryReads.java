@@ -7,6 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeyCounts;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.RangeQuery;
@@ -141,7 +142,10 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                                         .mapToLong(each -> each.getRevision() - 1)
                                         .min();
                         needed.ifPresent(revision ->
-                                response.getHoldBuilder().setId(id).setRevision(revision));
+                                response.getHoldBuilder()
+                                        .setId(id)
+                                        .setRevision(revision)
+                                        .setVersionBase(state.getVersionBase()));
                         return response;
                     } finally {
                         needed.ifPresentOrElse(
@@ -166,6 +170,9 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                     if (list.getCount() <= 0) {
                         HistoryHolds.of(storage).release(hold.getId());
                         return KeySpaceResponse.newBuilder();
+                    }
+                    if (hold.getVersionBase() != state.getVersionBase()) {
+                        throw EtcdError.COMPACTED.exception();
                     }
                     var before = new ChangePosition(list.getRevision(), list.getOrdinal());
                     // The page belongs to a read that began before any compaction.

@@ -3,6 +3,7 @@ package io.flaredb.etcd.service;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
@@ -49,6 +50,45 @@ class KvResponseTest {
 
         @Override
         public void finish(Status status) {}
+    }
+
+    /** The recovered replica may lack writes that the first page has shown. */
+    @Test
+    void responseDoesNotContinueAfterAnUnsafeRecovery(@TempDir Path directory) {
+        try (TestKeySpace space = new TestKeySpace(directory)) {
+            for (int i = 0; i < 5; i++) {
+                space.kv().put(put("k" + i, "v".repeat(500_000)).build());
+            }
+            var node = space.cluster().store().node();
+            var client = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            KeySpaceResponse first =
+                    client.execute(
+                                    KeySpaceRequest.newBuilder().setRange(range("k", "l")).build(),
+                                    KeySpaceClient.AS_NODE)
+                            .join();
+            var page = KeySpaceRequest.newBuilder();
+            page.getEntryPageBuilder()
+                    .setEntries(first.getDeferred(0))
+                    .setHold(first.getHold())
+                    .setFieldNumber(2);
+            assertThat(
+                            client.execute(page.build(), KeySpaceClient.AS_NODE)
+                                    .join()
+                                    .getEntryPage()
+                                    .getCount())
+                    .isPositive();
+
+            try (var batch =
+                    node.engine()
+                            .replicas()
+                            .newBatch(node.regionOf(client.namespace().prefix()).id())) {
+                batch.raiseVersionBase(1L << 60);
+                batch.commit();
+            }
+
+            assertThatThrownBy(() -> client.execute(page.build(), KeySpaceClient.AS_NODE).join())
+                    .hasMessageContaining("has been compacted");
+        }
     }
 
     @Test
