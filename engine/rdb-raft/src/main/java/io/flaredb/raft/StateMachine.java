@@ -52,6 +52,14 @@ public interface StateMachine<R> {
      */
     default void checkSnapshot(ApplyState snapshot) {}
 
+    /**
+     * Returns whether a restarted replica must regain its applied state even if the group has no
+     * leader. That costs one write to the log's WAL per call of {@link #apply}.
+     */
+    default boolean replaysWithoutLeader() {
+        return false;
+    }
+
     /** Returns false while the log must not be compacted. */
     default boolean allowsCompaction() {
         return true;

@@ -72,6 +72,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
     private final JRaftStatusMapper statusMapper = new JRaftStatusMapper(this);
 
     private volatile long applyingIndex;
+    private volatile long replayEndIndex;
     private volatile GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
     private volatile RaftConfiguration members = RaftConfiguration.UNKNOWN;
     private volatile boolean onlyVoter; // no election can succeed without this replica's vote
@@ -147,6 +148,15 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
      */
     long replicationLag(long leaderCommitIndex) {
         return Math.max(0, leaderCommitIndex - lastIndex.getAsLong());
+    }
+
+    @Override
+    public long replayEndIndex() {
+        return replayEndIndex;
+    }
+
+    void setReplayEndIndex(long index) {
+        replayEndIndex = index;
     }
 
     void setApplyingIndex(long index) {

@@ -9,6 +9,7 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.StoreAddresses;
+import io.flaredb.raft.jraft.CommitIndexRestorer;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.scheduler.BatchingExecutor;
@@ -290,6 +291,16 @@ public final class JRaftHost implements RaftHost {
                             .formatted(group.self(), group.region()),
                     null);
         }
+        RegionId region = group.region();
+        var stored =
+                new StoredReplica(
+                        region,
+                        group.self(),
+                        engine.replicas().log(region),
+                        engine,
+                        group.machine(),
+                        !initial.voters().isEmpty());
+        group.setReplayEndIndex(stored.commitIndex());
         NodeManager.getInstance().addAddress(self.getEndpoint());
         Node node = RaftServiceFactory.createRaftNode(groupId, self);
         group.attachNode(node); // callbacks may run before init() returns
@@ -308,16 +319,10 @@ public final class JRaftHost implements RaftHost {
         if (!ready) {
             throw new IllegalStateException("region " + group.region() + " could not be started");
         }
-        RegionId region = group.region();
-        service.register(
-                groupId,
-                new StoredReplica(
-                        region,
-                        group.self(),
-                        engine.replicas().log(region),
-                        engine,
-                        group.machine(),
-                        !initial.voters().isEmpty()));
+        if (group.replayEndIndex() != 0) {
+            CommitIndexRestorer.restore(node, group.replayEndIndex());
+        }
+        service.register(groupId, stored);
     }
 
     private <R> TransportOptions createNodeOptions(

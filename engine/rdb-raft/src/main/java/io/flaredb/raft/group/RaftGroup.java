@@ -55,6 +55,14 @@ public interface RaftGroup<R> extends AutoCloseable {
     long applyingIndex();
 
     /**
+     * Returns the index up to which this replica applies its log after its start without a leader,
+     * or 0. See {@link io.flaredb.raft.StateMachine#replaysWithoutLeader}.
+     */
+    default long replayEndIndex() {
+        return 0;
+    }
+
+    /**
      * Returns the last committed configuration, or {@link RaftConfiguration#UNKNOWN} if there is
      * none yet.
      */

@@ -19,8 +19,10 @@ import io.flaredb.shaded.jraft.storage.snapshot.SnapshotReader;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotWriter;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
+import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.raftlog.CommitPosition;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -134,6 +136,9 @@ final class StateMachineAdapter<R> implements StateMachine {
             long startNanos = System.nanoTime();
             List<R> results = machine.apply(List.copyOf(batch));
             long applyNanos = System.nanoTime() - startNanos;
+            if (machine.replaysWithoutLeader()) {
+                saveCommitPosition(batch.getLast());
+            }
             FailPoint.RESPONDING.reached();
             if (results.size() != batch.size()) {
                 throw new IllegalStateException(
@@ -168,6 +173,19 @@ final class StateMachineAdapter<R> implements StateMachine {
             batch.clear();
             proposals.clear();
             batchBytes = 0;
+        }
+    }
+
+    /**
+     * Precedes the responses, so that a replay includes every write that this replica acknowledged.
+     */
+    private void saveCommitPosition(Entry last) {
+        try {
+            if (last.index() > group.replayEndIndex()) {
+                engine.replicas().log(region).save(new CommitPosition(last.index(), last.term()));
+            }
+        } catch (NotWritableException e) {
+            LOG.debug("region {} keeps an earlier commit position", region, e);
         }
     }
 

@@ -8,6 +8,7 @@ import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Decoder;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.raftlog.CommitPosition;
 import io.flaredb.storage.raftlog.RaftLog;
 import org.jspecify.annotations.Nullable;
 
@@ -38,6 +39,18 @@ record StoredReplica(
     @Override
     public long appliedIndex() {
         return engine.appliedIndex(region);
+    }
+
+    /**
+     * Returns the last index up to which the log is known to be committed, or 0. An entry can be
+     * applied before this replica has stored it, so the log may end earlier, or in entries that
+     * were about to be replaced. An entry of the committed one's term proves that the logs match up
+     * to it (Raft paper, section 5.3).
+     */
+    long commitIndex() {
+        CommitPosition saved = log.readCommitPosition();
+        long index = Math.min(saved.index(), log.lastIndex());
+        return termAt(index) == saved.term() ? index : 0;
     }
 
     @Override

@@ -177,6 +177,19 @@ public final class RaftLog {
         host.write(() -> log.save(state));
     }
 
+    /**
+     * Saves a commit position without an fsync. It survives the end of the process, and a power
+     * loss after any later write. The thread that applies the log may call this concurrently.
+     */
+    public void save(CommitPosition position) {
+        host.write(() -> log.save(position));
+    }
+
+    /** Reads the last saved commit position. The log may lack that entry, or have another one. */
+    public CommitPosition readCommitPosition() {
+        return log.readCommitPosition();
+    }
+
     /** Returns the last saved snapshot metadata, or null if the log was never compacted. */
     public byte @Nullable [] snapshot() {
         return host.snapshot(region);

@@ -141,6 +141,7 @@ final class RegionLog {
 
     /** Deletes all entries, including retained ones. The next entry has index {@code next}. */
     void reset(long next) throws DiskWriteException {
+        store.write(batch -> batch.delete(store.state(), LogKeys.commitPosition(region)));
         delete(
                 LogKeys.entry(region, 0),
                 LogKeys.afterEntries(region),
@@ -152,6 +153,23 @@ final class RegionLog {
         store.write(batch -> putState(batch, LogKeys.hardState(region), state.encode()));
         hardState = state;
         store.sync();
+    }
+
+    /** Unlike the other writes, this one is durable only after the next fsync. */
+    void save(CommitPosition position) throws DiskWriteException {
+        byte[] encoded = encode(List.of(position.index(), position.term()));
+        store.write(batch -> putState(batch, LogKeys.commitPosition(region), encoded));
+    }
+
+    CommitPosition readCommitPosition() {
+        List<Long> stored =
+                store.read(
+                        rocks -> decode(rocks.get(store.state(), LogKeys.commitPosition(region))));
+        return switch (stored.size()) {
+            case 0 -> CommitPosition.NONE;
+            case 2 -> new CommitPosition(stored.getFirst(), stored.getLast());
+            default -> throw corrupt("commit position");
+        };
     }
 
     private void delete(byte[] startInclusive, byte[] endExclusive, Bounds next)

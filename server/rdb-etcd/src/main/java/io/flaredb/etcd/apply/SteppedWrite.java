@@ -1,6 +1,5 @@
 package io.flaredb.etcd.apply;
 
-import com.google.common.collect.Comparators;
 import com.google.common.collect.Range;
 import com.google.common.collect.RangeSet;
 import com.google.common.collect.TreeRangeSet;
@@ -155,14 +154,10 @@ final class SteppedWrite {
 
     private static Range<Bytes> rangeOf(RequestOp write) {
         DeleteRangeRequest deletion = write.getRequestDeleteRange();
-        KeyRange keys =
+        return KeySpaceLayout.intervalOf(
                 write.hasRequestPut()
                         ? KeySpaceLayout.rangeOf(write.getRequestPut().getKey(), ByteString.EMPTY)
-                        : KeySpaceLayout.rangeOf(deletion.getKey(), deletion.getRangeEnd());
-        Bytes start = keys.startInclusive();
-        return keys.endExclusive().isEmpty()
-                ? Range.atLeast(start)
-                : Range.closedOpen(start, Comparators.max(start, keys.endExclusive()));
+                        : KeySpaceLayout.rangeOf(deletion.getKey(), deletion.getRangeEnd()));
     }
 
     private static RequestOp deletionOf(ByteString key, ByteString rangeEnd) {
@@ -210,6 +205,7 @@ final class SteppedWrite {
         List<KeyVersion> keys = new ArrayList<>();
         reader.scanHeads(
                 KeySpaceLayout.rangeOf(deletion.getKey(), deletion.getRangeEnd()),
+                false,
                 (key, head) -> {
                     if (head.getVersion() != 0) {
                         keys.add(new KeyVersion(key, head));

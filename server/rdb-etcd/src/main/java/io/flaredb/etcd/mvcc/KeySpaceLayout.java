@@ -1,5 +1,7 @@
 package io.flaredb.etcd.mvcc;
 
+import com.google.common.collect.Comparators;
+import com.google.common.collect.Range;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
 import com.google.protobuf.TextFormat;
@@ -75,6 +77,14 @@ public record KeySpaceLayout(Namespace namespace) {
         return new KeyRange(
                 start,
                 rangeEnd.equals(ZERO_BYTE) ? Bytes.EMPTY : Bytes.wrap(rangeEnd.toByteArray()));
+    }
+
+    /** Converts a range for Guava's collections. */
+    public static Range<Bytes> intervalOf(KeyRange keys) {
+        Bytes start = keys.startInclusive();
+        return keys.endExclusive().isEmpty()
+                ? Range.atLeast(start)
+                : Range.closedOpen(start, Comparators.max(start, keys.endExclusive()));
     }
 
     public Bytes state() {

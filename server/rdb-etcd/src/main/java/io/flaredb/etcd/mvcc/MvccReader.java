@@ -1,5 +1,6 @@
 package io.flaredb.etcd.mvcc;
 
+import com.google.common.base.Suppliers;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -22,6 +23,7 @@ import java.util.function.BiPredicate;
 import java.util.function.LongConsumer;
 import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -60,6 +62,7 @@ public final class MvccReader {
     private final ExtensionReader storage;
     private final KeySpaceLayout layout;
     private final PendingRevision pending;
+    private final @Nullable Supplier<RemainingWrite> remaining;
 
     /** Creates a reader of the records as they are stored, regardless of a pending write. */
     public MvccReader(ExtensionReader storage, KeySpaceLayout layout) {
@@ -71,7 +74,16 @@ public final class MvccReader {
      * not stored yet.
      */
     public MvccReader(ExtensionReader storage, KeySpaceLayout layout, PendingRevision pending) {
+        this(storage, layout, pending, null);
+    }
+
+    private MvccReader(
+            ExtensionReader storage,
+            KeySpaceLayout layout,
+            PendingRevision pending,
+            @Nullable Supplier<RemainingWrite> remaining) {
         this.pending = pending;
+        this.remaining = remaining;
         this.storage = storage;
         this.layout = layout;
     }
@@ -81,7 +93,28 @@ public final class MvccReader {
      * all replicas.
      */
     public MvccReader metered(LongConsumer costBytes) {
-        return new MvccReader(new MeteredReader(storage, costBytes), layout, pending);
+        return new MvccReader(new MeteredReader(storage, costBytes), layout, pending, remaining);
+    }
+
+    /**
+     * Returns a reader that computes the result of the pending revision instead of waiting for it.
+     * The storage must be a snapshot.
+     */
+    public MvccReader completing() {
+        var stored = new MvccReader(storage, layout);
+        return new MvccReader(
+                storage,
+                layout,
+                pending,
+                Suppliers.memoize(() -> new RemainingWrite(stored, pending.revision())));
+    }
+
+    /** The ordinals of the remaining changes are unknown, so a read between them must wait. */
+    private RemainingWrite remainingWrite(ChangePosition before) {
+        if (remaining == null || before.revision() == pending.revision()) {
+            throw new BlockedException();
+        }
+        return remaining.get();
     }
 
     /** Lets an exhausted meter throw before the next read, which may be large. */
@@ -161,8 +194,10 @@ public final class MvccReader {
 
     /** Returns a key's version before a position, or null if the key did not exist then. */
     public @Nullable KeyVersion get(ByteString key, ChangePosition before) {
-        pending.checkUnlocked(key, before);
-        KeyChange head = head(key);
+        KeyChange head =
+                pending.mayChange(key, before)
+                        ? remainingWrite(before).headOf(key, head(key))
+                        : head(key);
         return head == null ? null : versionBefore(key, head, before);
     }
 
@@ -217,38 +252,64 @@ public final class MvccReader {
             boolean isBackward,
             ChangePosition before,
             Predicate<KeyVersion> visitor) {
-        pending.checkUnlocked(keys, before);
-        ExtensionReader.Visitor heads =
-                decoding((key, head) -> {
+        scanHeads(
+                keys,
+                isBackward,
+                before,
+                (key, head) -> {
                     KeyVersion found = versionBefore(key, head, before);
                     return found == null || visitor.test(found);
                 });
-        if (isBackward) {
-            storage.scanBackward(layout.heads(keys), heads);
+    }
+
+    private void scanHeads(
+            KeyRange keys,
+            boolean isBackward,
+            ChangePosition before,
+            BiPredicate<ByteString, KeyChange> visitor) {
+        if (pending.mayChange(keys, before)) {
+            remainingWrite(before).scanHeads(keys, isBackward, visitor);
         } else {
-            storage.scan(layout.heads(keys), heads);
+            scanHeads(keys, isBackward, visitor);
         }
+    }
+
+    /**
+     * Visits the keys in order, each with the change that the pending revision has yet to store for
+     * it, or with null. Needs a {@link #completing} reader.
+     */
+    public void scanRemainingChanges(
+            ByteString fromKey, BiPredicate<ByteString, @Nullable KeyChange> visitor) {
+        RemainingWrite write = remainingWrite(ChangePosition.after(pending.revision()));
+        write.scanHeads(
+                KeySpaceLayout.rangeOf(fromKey, KeySpaceLayout.ZERO_BYTE),
+                false,
+                (key, head) -> visitor.test(key, write.isComputed(head) ? head : null));
     }
 
     /**
      * Visits the last change of each key, also if it is a deletion, until the visitor returns
      * false.
      */
-    public void scanHeads(KeyRange keys, BiPredicate<ByteString, KeyChange> visitor) {
-        storage.scan(layout.heads(keys), decoding(visitor));
-    }
-
-    private ExtensionReader.Visitor decoding(BiPredicate<ByteString, KeyChange> visitor) {
-        return (head, stored) ->
-                visitor.test(layout.keyOfHead(head), parse(KeyChange.parser(), stored));
+    public void scanHeads(
+            KeyRange keys, boolean isBackward, BiPredicate<ByteString, KeyChange> visitor) {
+        ExtensionReader.Visitor decoding =
+                (head, stored) ->
+                        visitor.test(layout.keyOfHead(head), parse(KeyChange.parser(), stored));
+        if (isBackward) {
+            storage.scanBackward(layout.heads(keys), decoding);
+        } else {
+            storage.scan(layout.heads(keys), decoding);
+        }
     }
 
     /** Counts the keys of a range. It reads the history only for a key whose head cannot tell. */
     long count(KeyRange keys, ChangePosition before) {
-        pending.checkUnlocked(keys, before);
         long[] count = {0};
         scanHeads(
                 keys,
+                false,
+                before,
                 (key, head) -> {
                     boolean isKnownToExist =
                             head.getVersion() == 0
@@ -266,6 +327,11 @@ public final class MvccReader {
         KeyChange change = version.change();
         if (change.getValue().size() == change.getValueSize()) {
             return change.getValue();
+        }
+        if (remaining != null
+                && change.getRevision() == pending.revision()
+                && remaining.get().isComputed(change)) {
+            return remaining.get().valueOf(version.key());
         }
         ChangePosition position = ChangePosition.of(change);
         return KeySpaceLayout.hasValueRecord(change)

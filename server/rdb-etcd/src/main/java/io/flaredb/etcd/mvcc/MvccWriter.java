@@ -48,19 +48,22 @@ public final class MvccWriter {
 
     /** Writes a key. The lease must exist, or be 0. */
     public void put(ChangePosition position, ByteString key, ByteString value, long lease) {
-        pending.checkUnlocked(key, position);
         KeyChange head = reader.head(key);
-        if (head != null && pending.hasDeleted(head, position)) {
+        if (pending.mayChange(key, position)
+                || (head != null && pending.hasDeleted(head, position))) {
             throw new BlockedException();
         }
         KeyChange.Builder change =
-                KeyChange.newBuilder().setLease(lease).setValueSize(value.size());
-        if (head != null && head.getVersion() != 0) {
-            change.setCreateRevision(head.getCreateRevision()).setVersion(head.getVersion() + 1);
-        } else {
-            change.setCreateRevision(position.revision()).setVersion(1);
-        }
+                newVersion(position, head).setLease(lease).setValueSize(value.size());
         append(position, key, value, head, change);
+    }
+
+    static KeyChange.Builder newVersion(ChangePosition position, @Nullable KeyChange head) {
+        KeyChange.Builder change = KeyChange.newBuilder();
+        return head != null && head.getVersion() != 0
+                ? change.setCreateRevision(head.getCreateRevision())
+                        .setVersion(head.getVersion() + 1)
+                : change.setCreateRevision(position.revision()).setVersion(1);
     }
 
     /** Executes a put. If it keeps the value or the lease, it needs the key's previous version. */

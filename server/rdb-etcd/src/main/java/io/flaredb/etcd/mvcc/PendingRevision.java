@@ -5,7 +5,6 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
-import io.flaredb.kv.transaction.BlockedException;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,17 +52,14 @@ public record PendingRevision(long revision, @Nullable KeyRange lockedKeys, long
         return ChangePosition.startOf(revision).isBefore(position);
     }
 
-    /** Throws {@link BlockedException} if a read or write at a position must wait. */
-    void checkUnlocked(KeyRange keys, ChangePosition position) {
-        if (startsBefore(position) && locks(keys)) {
-            throw new BlockedException();
-        }
+    /** Returns whether the keys at a position may depend on changes that are not stored yet. */
+    boolean mayChange(KeyRange keys, ChangePosition position) {
+        return startsBefore(position) && locks(keys);
     }
 
-    void checkUnlocked(ByteString key, ChangePosition position) {
-        if (lockedKeys != null) {
-            checkUnlocked(KeySpaceLayout.rangeOf(key, ByteString.EMPTY), position);
-        }
+    boolean mayChange(ByteString key, ChangePosition position) {
+        return lockedKeys != null
+                && mayChange(KeySpaceLayout.rangeOf(key, ByteString.EMPTY), position);
     }
 
     /** Returns whether a version has ended with the lease, although that may not be stored yet. */

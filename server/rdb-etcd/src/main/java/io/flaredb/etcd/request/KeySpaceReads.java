@@ -267,7 +267,20 @@ final class KeySpaceReads {
     }
 
     ByteString runOnSnapshot(Query query, RegionPeer region, ReadProgress progress) {
-        return engine.extensions().atSnapshot(snapshot -> run(query, snapshot, region, progress));
+        // Only a leader can complete a pending write, and the quorum may never return.
+        Query completing =
+                (reader, state, unused, responseBytes) ->
+                        query.run(
+                                region.isLeader() ? reader : reader.completing(),
+                                state,
+                                region,
+                                responseBytes);
+        try {
+            return engine.extensions()
+                    .atSnapshot(snapshot -> run(completing, snapshot, region, progress));
+        } catch (BlockedException ignored) {
+            throw pendingWriteError();
+        }
     }
 
     /**
@@ -282,7 +295,7 @@ final class KeySpaceReads {
                 region -> {
                     try {
                         return run(query, new MemoryReader(storage), region, ReadProgress.IGNORED);
-                    } catch (MemoryMiss ignored) {
+                    } catch (MemoryMiss | BlockedException ignored) {
                         return null;
                     }
                 },
@@ -294,8 +307,8 @@ final class KeySpaceReads {
                                 == stateOf(storage, region).getCompactRevision()) {
                             return response;
                         }
-                    } catch (DataCorruptionException ignored) {
-                        // The snapshot shows whether a record is really missing.
+                    } catch (DataCorruptionException | BlockedException ignored) {
+                        // The snapshot shows whether a record is really missing or pending.
                     }
                     return runOnSnapshot(query, region, progress);
                 });
@@ -335,8 +348,6 @@ final class KeySpaceReads {
             return response.build().toByteString();
         } catch (EtcdException e) {
             return e.toResponse().toByteString();
-        } catch (BlockedException ignored) {
-            throw pendingWriteError();
         }
     }
 

@@ -2,16 +2,14 @@ package io.flaredb.etcd.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
-import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
-import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.SnapshotPage;
 import io.flaredb.etcd.proto.SnapshotStep;
+import io.flaredb.etcd.snapshot.SnapshotPages;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
@@ -38,11 +36,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 final class SnapshotViews {
     private static final int MAX_VIEWS = 64;
 
-    /** Superseded changes count too, so a page may be empty. */
-    private static final int PAGE_BYTES = 1 << 20;
-
-    private static final int PAGE_LEASES = 8_192;
-
     /** Releases the view of a node that has failed, or that now reads from another leader. */
     private static final Executor IDLE_CHECK =
             CompletableFuture.delayedExecutor(1, TimeUnit.MINUTES);
@@ -52,7 +45,7 @@ final class SnapshotViews {
                     false,
                     List.of(new KeyPermission(KeyAccess.READ, KeyRange.startingWith(Bytes.EMPTY))));
 
-    private record View(PinnedView data, long revision, AtomicBoolean wasUsed) {}
+    private record View(PinnedView data, KeySpaceState state, AtomicBoolean wasUsed) {}
 
     private final Map<Long, View> views = new ConcurrentHashMap<>();
 
@@ -68,7 +61,7 @@ final class SnapshotViews {
                     try {
                         switch (step.getStepCase()) {
                             case OPEN -> open(engine, region, layout, response);
-                            case CHANGES_FROM, LEASES_FROM ->
+                            case CHANGES_FROM, REMAINING_FROM, LEASES_FROM ->
                                     response.setSnapshotPage(read(layout, step, progress));
                             case CLOSE -> close(step.getViewId());
                             case AUTHORIZE, STEP_NOT_SET -> {}
@@ -91,20 +84,21 @@ final class SnapshotViews {
             throw EtcdException.limitExceeded(
                     "the store is reading %d snapshots, which is the maximum".formatted(MAX_VIEWS));
         }
+        if (region.isReplaying()) {
+            throw new EtcdException(
+                    Status.ABORTED.withDescription(
+                            "flaredb: the replica is replaying its log after a restart; repeat the call"));
+        }
         PinnedView data = engine.pin();
         try {
             KeySpaceState state =
                     new MvccReader(data.extensions(), layout)
                             .state(engine.applyState(region.id()).versionBase());
             MvccReader.checkNotImporting(state);
-            if (region.state().leader() != null) { // without a quorum, the write would never end
-                KeySpaceReads.checkNoPendingWrite(state);
-            }
-            long revision = PendingRevision.lastCompleteRevision(state);
             long id = ThreadLocalRandom.current().nextLong();
-            views.put(id, new View(data, revision, new AtomicBoolean(true)));
+            views.put(id, new View(data, state, new AtomicBoolean(true)));
             closeWhenIdle(id);
-            response.setRevision(revision)
+            response.setRevision(state.getRevision())
                     .getSnapshotPageBuilder()
                     .getNextBuilder()
                     .setViewId(id)
@@ -138,66 +132,8 @@ final class SnapshotViews {
             throw viewLost();
         }
         view.wasUsed().set(true);
-        MvccReader reader =
-                new MvccReader(view.data().extensions(), layout).metered(progress::advance);
-        return step.hasChangesFrom()
-                ? changes(reader, view.revision(), step)
-                : leases(reader, step);
-    }
-
-    /** Also returns the deletions of the last revision, because a watch may start there. */
-    private static SnapshotPage.Builder changes(
-            MvccReader reader, long revision, SnapshotStep step) {
-        var page = SnapshotPage.newBuilder().setNext(step.toBuilder().setLeasesFrom(0));
-        ChangePosition end = ChangePosition.after(revision);
-        long[] sizeBytes = {0};
-        reader.scanChanges(
-                new ChangePosition(step.getChangesFrom(), step.getOrdinal()),
-                end,
-                change -> {
-                    if (sizeBytes[0] >= PAGE_BYTES) {
-                        page.getNextBuilder()
-                                .setChangesFrom(change.getRevision())
-                                .setOrdinal(change.getOrdinal());
-                        return false;
-                    }
-                    KeyVersion current = reader.get(change.getKey(), end);
-                    boolean isKept =
-                            current == null
-                                    ? change.getVersion() == 0 && change.getRevision() == revision
-                                    : ChangePosition.of(current.change())
-                                            .equals(ChangePosition.of(change));
-                    KeyVersion version = new KeyVersion(change.getKey(), change);
-                    if (isKept) {
-                        page.addChangesBuilder()
-                                .setKv(reader.keyValue(version))
-                                .setOrdinal(change.getOrdinal());
-                    }
-                    sizeBytes[0] += version.sizeBytes(isKept);
-                    return true;
-                });
-        return page;
-    }
-
-    /** An ended lease gets the shortest TTL. Without it, etcd would keep its remaining keys. */
-    private static SnapshotPage.Builder leases(MvccReader reader, SnapshotStep step) {
-        var page = SnapshotPage.newBuilder();
-        reader.scanLeases(
-                step.getLeasesFrom(),
-                (id, lease) -> {
-                    if (page.getLeasesCount() == PAGE_LEASES) {
-                        page.setNext(step.toBuilder().setLeasesFrom(id));
-                        return false;
-                    }
-                    page.addLeasesBuilder()
-                            .setId(id)
-                            .setTtl(
-                                    MvccReader.hasEnded(lease)
-                                            ? 1
-                                            : TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
-                    return true;
-                });
-        return page;
+        return new SnapshotPages(view.data().extensions(), layout, view.state(), progress::advance)
+                .read(step);
     }
 
     private static EtcdException viewLost() {

@@ -50,7 +50,7 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
             try {
                 return attempt(file.truncate(0));
             } catch (EtcdException e) {
-                // Opening a view times out during a large write.
+                // Opening a view may time out during an election.
                 boolean isTransient =
                         e.getStatus().getCode() == Status.Code.ABORTED
                                 || EtcdError.TIMED_OUT.isCauseOf(e);
@@ -87,8 +87,8 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
                 checkSpace.accept(page.getSerializedSize());
                 writer.append(page);
             }
-            writer.finish(view.getRevision());
-            return view.getRevision();
+            // A pending deletion takes its revision only when it finds a key.
+            return writer.finish(view.getRevision());
         } finally {
             var unused = send(route, close, KeySpaceClient.AS_NODE);
         }

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.snapshot;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.SnapshotChange;
@@ -48,8 +49,10 @@ public final class EtcdSnapshotWriter {
                         stored.toByteString());
     }
 
-    /** Completes the database, given its current revision. */
-    public void finish(long revision) throws IOException {
+    /** Completes the database and returns its revision, which a later change may have raised. */
+    @CanIgnoreReturnValue
+    public long finish(long minRevision) throws IOException {
+        long revision = Math.max(minRevision, lastRevision);
         if (lastRevision < revision) {
             // etcdutl takes the revision from the last change. No client can see the empty key.
             append(KeyValue.newBuilder().setModRevision(revision).build(), 0);
@@ -61,5 +64,6 @@ public final class EtcdSnapshotWriter {
             }
         }
         database.finish();
+        return revision;
     }
 }

@@ -8,11 +8,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.common.collect.HashMultimap;
+import com.google.common.collect.Lists;
+import com.google.common.collect.SetMultimap;
+import com.google.common.hash.Hashing;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.migration.SnapshotFileSource;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeyCounts;
@@ -32,15 +37,23 @@ import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseCaller;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseRenewal;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.etcd.proto.RangeRequest.SortOrder;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.Retention;
+import io.flaredb.etcd.proto.SnapshotChange;
+import io.flaredb.etcd.proto.SnapshotPage;
+import io.flaredb.etcd.proto.SnapshotStep;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.etcd.request.EtcdStoreExtension;
+import io.flaredb.etcd.snapshot.EtcdSnapshotWriter;
+import io.flaredb.etcd.snapshot.SnapshotPages;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.apply.KvStateMachine.CommittedEntry;
 import io.flaredb.kv.command.Command;
@@ -56,15 +69,21 @@ import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -415,6 +434,167 @@ class EtcdStateMachineTest {
                         counts.on(clientReader(), state())
                                 .count(KeyRange.ALL, ChangePosition.after(202)))
                 .isZero();
+    }
+
+    /** Without a quorum, a replica stays at any of these steps. */
+    @Test
+    void snapshotsAndCompletingReadsShowTheResultOfAWriteAtEveryStep(@TempDir Path directory)
+            throws IOException {
+        long seed = Long.getLong("flaredb.test.seed", System.nanoTime());
+        System.out.println("seed " + seed);
+        Random random = new Random(seed);
+        for (int round = 0; round < 100; round++) {
+            apply(grant(7));
+            for (int i = random.nextInt(12); i > 0; i--) {
+                apply(request().setPut(randomPut(random, randomKey(random))));
+            }
+            apply(compact(state().getRevision() - 1));
+            apply(sweep()); // only its first step
+            startRandomWrite(random);
+            SetMultimap<Long, List<KeyValue>> seen = HashMultimap.create();
+            while (MvccReader.hasPendingWrite(state())) {
+                seen.put(state().getRevision(), readCompleted());
+                try (var saved = save(directory.resolve("snapshot"))) {
+                    long revision = saved.extent().revision();
+                    assertThat(revision).isGreaterThanOrEqualTo(state().getRevision());
+                    assertThat(saved.leases()).hasSize(reader().liveLease(7) == null ? 0 : 1);
+                    seen.put(revision, Lists.newArrayList(saved.keys(revision)));
+                }
+                try {
+                    applyEntry(
+                            random.nextBoolean()
+                                    ? sweep()
+                                    : request().setPut(put(randomKey(random), "later")));
+                } catch (BlockedException ignored) {
+                    // The write has locked the key.
+                }
+            }
+            finishWrite();
+
+            seen.forEach((revision, keys) ->
+                    assertThat(keys)
+                            .isEqualTo(readAll(clientReader(), revision, SortOrder.ASCEND)));
+        }
+    }
+
+    private static PutRequest.Builder randomPut(Random random, String key) {
+        String value = "v".repeat(random.nextBoolean() ? 5_000 : 0) + random.nextInt();
+        return put(key, value).setLease(random.nextInt(3) == 0 ? 0 : 7);
+    }
+
+    private void startRandomWrite(Random random) {
+        if (random.nextInt(4) == 0) {
+            timeMillis += 11_000;
+            applyEntry(
+                    random.nextBoolean()
+                            ? expire(7)
+                            : request().setLeaseRevoke(LeaseRevokeRequest.newBuilder().setID(7)));
+            return;
+        }
+        var txn = TxnRequest.newBuilder();
+        Set<String> putKeys = new HashSet<>();
+        for (int i = random.nextInt(8); i >= 0; i--) {
+            String key = randomKey(random);
+            boolean exists =
+                    read(state().getRevision()).stream().anyMatch(each -> each.startsWith(key));
+            RequestOp.Builder operation = txn.addSuccessBuilder();
+            if (random.nextInt(3) == 0 || !putKeys.add(key)) {
+                operation.setRequestDeleteRange(
+                        delete(key, random.nextInt(4) == 0 ? "\0" : randomKey(random)));
+            } else if (exists && random.nextBoolean()) {
+                operation.setRequestPut(
+                        put(key, "").setIgnoreValue(true).setIgnoreLease(random.nextBoolean()));
+            } else {
+                operation.setRequestPut(randomPut(random, key));
+            }
+        }
+        applyEntry(request().setTxn(txn).setIsExpensive(true));
+    }
+
+    /** Returns all keys, and checks that the other kinds of read agree. */
+    private List<KeyValue> readCompleted() {
+        long revision = state().getRevision();
+        ChangePosition end = ChangePosition.after(revision);
+        return engine.extensions()
+                .atSnapshot(snapshot -> {
+                    var reader =
+                            new MvccReader(snapshot, LAYOUT, PendingRevision.of(state()))
+                                    .completing();
+                    List<KeyValue> keys = readAll(reader, revision, SortOrder.ASCEND);
+                    assertThat(readAll(reader, revision, SortOrder.DESCEND))
+                            .isEqualTo(keys.reversed());
+                    assertThat(new KeyCounts().on(reader, state()).count(KeyRange.ALL, end))
+                            .isEqualTo(keys.size());
+                    assertThat(keys)
+                            .allMatch(each ->
+                                    each.equals(
+                                            reader.keyValue(
+                                                    Objects.requireNonNull(
+                                                            reader.get(each.getKey(), end)))));
+                    return keys;
+                });
+    }
+
+    private static List<KeyValue> readAll(MvccReader reader, long revision, SortOrder order) {
+        var all = range("\0", "\0").setSortOrder(order).build();
+        return new RangeQuery(reader, all, ChangePosition.after(revision), Long.MAX_VALUE)
+                .page(ByteString.EMPTY, Long.MAX_VALUE);
+    }
+
+    @Test
+    void snapshotCompletesADeletionThatHasFoundNoKeyYet(@TempDir Path directory)
+            throws IOException {
+        putKeys(0, "a", "b", "c", "d", "e", "z");
+        apply(request().setDeleteRange(delete("a", "e")));
+        startWrite(delete("a", "f"));
+        assertThat(PendingRevision.isUndecided(state())).isTrue();
+
+        try (var saved = save(directory.resolve("snapshot"))) {
+            assertThat(saved.extent().revision()).isEqualTo(9);
+            assertThat(entries(Lists.newArrayList(saved.keys(9)))).containsExactly("z=");
+        }
+    }
+
+    /** A watcher that has waited for the write resumes at its revision. */
+    @Test
+    void snapshotHasEveryDeletionOfAPendingLastRevision() {
+        limits = ApplyLimits.DEFAULT;
+        int count = 1_000; // several steps and several pages
+        String prefix = "k".repeat(4_000);
+        putKeys(0, IntStream.range(0, count).mapToObj(i -> prefix + i).toArray(String[]::new));
+        startWrite(delete("k", "l"));
+        assertThat(MvccReader.hasPendingWrite(state())).isTrue();
+
+        var changes =
+                snapshotPages().stream().flatMap(page -> page.getChangesList().stream()).toList();
+
+        assertThat(changes)
+                .map(SnapshotChange::getOrdinal)
+                .isEqualTo(IntStream.range(0, count).boxed().toList());
+        assertThat(changes).allMatch(each -> each.getKv().getVersion() == 0);
+    }
+
+    private List<SnapshotPage> snapshotPages() {
+        var source = new SnapshotPages(engine.extensions(), LAYOUT, state(), unused -> {});
+        List<SnapshotPage> pages = new ArrayList<>();
+        pages.add(source.read(SnapshotStep.newBuilder().setChangesFrom(0).build()).build());
+        while (pages.getLast().hasNext()) {
+            pages.add(source.read(pages.getLast().getNext()).build());
+        }
+        return pages;
+    }
+
+    private SnapshotFileSource save(Path path) throws IOException {
+        try (FileChannel file =
+                FileChannel.open(Files.write(path, new byte[0]), StandardOpenOption.WRITE)) {
+            var writer = new EtcdSnapshotWriter(file);
+            for (SnapshotPage page : snapshotPages()) {
+                writer.append(page);
+            }
+            writer.finish(state().getRevision());
+        }
+        byte[] hash = Hashing.sha256().hashBytes(Files.readAllBytes(path)).asBytes();
+        return new SnapshotFileSource(Files.write(path, hash, StandardOpenOption.APPEND));
     }
 
     @Test

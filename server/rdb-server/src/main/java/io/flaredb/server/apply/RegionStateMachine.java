@@ -3,6 +3,7 @@ package io.flaredb.server.apply;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
@@ -165,6 +166,12 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     @Override
     public void checkSnapshot(ApplyState snapshot) {
         engine.replicas().checkInstallable(kv.region(), kv.bounds(), snapshot);
+    }
+
+    /** An extension's data can be saved from a replica that has lost its quorum. */
+    @Override
+    public boolean replaysWithoutLeader() {
+        return Namespace.containing(range().startInclusive()) != null;
     }
 
     /** A frozen replica rejects snapshots, so it must be able to catch up from the log. */

@@ -365,6 +365,13 @@ public final class RegionPeer {
         return !RestorePhase.of(engine.applyState(id)).isServing();
     }
 
+    /**
+     * Returns whether the replica has yet to apply entries that it had applied before its restart.
+     */
+    public boolean isReplaying() {
+        return engine.appliedIndex(id) < query(RaftGroup::replayEndIndex, Long.MAX_VALUE);
+    }
+
     /** Returns whether the log still has its first entry. */
     public boolean hasCompleteLog() {
         return engine.replicas().log(id).firstIndex() == 1;

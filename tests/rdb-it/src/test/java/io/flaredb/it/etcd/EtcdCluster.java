@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -72,6 +73,30 @@ final class EtcdCluster implements AutoCloseable {
     /** Kills the node that leads the key space's region, which is the last one, and returns it. */
     @CanIgnoreReturnValue
     Node killLeader() {
+        Node leader = leader();
+        leader.kill();
+        return leader;
+    }
+
+    void killAllBut(Node survivor) {
+        nodes.nodes().stream().filter(each -> !each.equals(survivor)).forEach(Node::kill);
+    }
+
+    /** Starts a node whose peers are lost, and rebuilds the PD but recovers no region. */
+    void restartAlone(Node survivor) {
+        survivor.launch();
+        String lostStores =
+                nodes.nodes().stream()
+                        .filter(each -> !each.equals(survivor))
+                        .map(each -> Long.toString(each.storeId()))
+                        .collect(Collectors.joining(",", "--lost-stores=", ""));
+        await("a rebuilt PD")
+                .atMost(FlareProcess.DEADLINE)
+                .until(() ->
+                        nodes.cli().run("recover", "pd", lostStores, "--confirm").exitCode() == 0);
+    }
+
+    Node leader() {
         long storeId =
                 await("a leader")
                         .atMost(FlareProcess.DEADLINE)
@@ -79,9 +104,7 @@ final class EtcdCluster implements AutoCloseable {
                         .until(
                                 () -> admin.cluster().regions().getLast().leaderStoreId().orElse(0),
                                 id -> id != 0);
-        Node leader = nodes.nodeOfStore(storeId);
-        leader.kill();
-        return leader;
+        return nodes.nodeOfStore(storeId);
     }
 
     int indexOf(Node node) {

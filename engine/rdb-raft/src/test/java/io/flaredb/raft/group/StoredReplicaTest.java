@@ -1,0 +1,47 @@
+package io.flaredb.raft.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.raft.testing.PutStateMachine;
+import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.raft.testing.TestStore;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.raftlog.CommitPosition;
+import io.flaredb.storage.raftlog.RaftLog;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class StoredReplicaTest {
+    @Test
+    void trustsASavedCommitPositionOnlyWhereTheLogHasItsTerm(@TempDir Path directory) {
+        try (StorageEngine engine = StorageEngine.open(directory, TestStore.SMALL)) {
+            new RaftLogEditor(engine, TestCluster.REGION)
+                    .forceSingleVoter(TestCluster.peer(1), 5, List.of()); // two entries of term 5
+            RaftLog log = engine.replicas().log(TestCluster.REGION);
+            var replica =
+                    new StoredReplica(
+                            TestCluster.REGION,
+                            TestCluster.peer(1),
+                            log,
+                            engine,
+                            new PutStateMachine(TestCluster.REGION, engine),
+                            true);
+            assertThat(replica.commitIndex()).isZero();
+
+            log.save(new CommitPosition(1, 5));
+            assertThat(replica.commitIndex()).isEqualTo(1);
+
+            log.save(new CommitPosition(9, 5));
+            assertThat(replica.commitIndex()).isEqualTo(2);
+
+            log.save(new CommitPosition(2, 6));
+            assertThat(replica.commitIndex()).isZero();
+
+            log.reset(1);
+            assertThat(log.readCommitPosition()).isEqualTo(CommitPosition.NONE);
+        }
+    }
+}
