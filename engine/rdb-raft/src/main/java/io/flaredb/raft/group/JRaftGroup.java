@@ -290,7 +290,8 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         if (running == null || state.role() == GroupState.Role.FAILED) {
             return CompletableFuture.failedFuture(statusMapper.closed());
         }
-        if (state.leader() == null) {
+        RaftPeer leader = state.leader();
+        if (leader == null || (leader.equals(self) && !mayConfirmReads())) {
             return CompletableFuture.failedFuture(new NotLeaderException(null));
         }
         CompletableFuture<Long> read = new CompletableFuture<>();
@@ -319,6 +320,20 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
             read.completeExceptionally(statusMapper.closed());
         }
         return read;
+    }
+
+    /**
+     * Returns whether JRaft's response to a ReadIndex request that begins now can be trusted.
+     *
+     * <p>JRaft counts the leader among the new voters even if it is being removed, although they
+     * can elect another leader once they have the final configuration. The leader appends that
+     * entry only after {@link #membersChanged}. With one new voter, JRaft also responds before the
+     * leader has committed an entry in its term.
+     */
+    boolean mayConfirmReads() {
+        List<RaftPeer> voters = members.voters();
+        return state.role() == GroupState.Role.LEADER
+                && (voters.isEmpty() || voters.contains(self));
     }
 
     /**

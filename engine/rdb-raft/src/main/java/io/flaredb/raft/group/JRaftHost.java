@@ -319,10 +319,8 @@ public final class JRaftHost implements RaftHost {
         if (!ready) {
             throw new IllegalStateException("region " + group.region() + " could not be started");
         }
-        if (group.replayEndIndex() != 0) {
-            CommitIndexRestorer.restore(node, group.replayEndIndex());
-        }
-        service.register(groupId, stored);
+        CommitIndexRestorer.restore(node, group.replayEndIndex());
+        service.register(groupId, stored, group::mayConfirmReads);
     }
 
     private <R> TransportOptions createNodeOptions(

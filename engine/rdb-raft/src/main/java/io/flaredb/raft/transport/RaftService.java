@@ -106,6 +106,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private record InboundGroup(
             LocalReplica replica,
             String peerId,
+            BooleanSupplier mayConfirmReads,
             VoteHandler votes,
             LimitedExecutor entries,
             LimitedExecutor heartbeats,
@@ -140,12 +141,13 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     }
 
     /** Starts accepting requests for a replica. */
-    public void register(String groupId, LocalReplica replica) {
+    public void register(String groupId, LocalReplica replica, BooleanSupplier mayConfirmReads) {
         groups.put(
                 groupId,
                 new InboundGroup(
                         replica,
                         PeerIdCodec.of(replica.self()).toString(),
+                        mayConfirmReads,
                         new VoteHandler(votePool, replica),
                         new LimitedExecutor(1, MAX_QUEUED_APPENDS),
                         new LimitedExecutor(MAX_CONCURRENT_HEARTBEATS, MAX_QUEUED_HEARTBEATS),
@@ -319,7 +321,11 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                 }
                 case FRAME_TYPE_READ_INDEX -> {
                     ReadIndexRequest read = (ReadIndexRequest) request;
-                    group.heartbeats().execute(() -> readIndex.handleRequest(context, read));
+                    if (group.mayConfirmReads().getAsBoolean()) {
+                        group.heartbeats().execute(() -> readIndex.handleRequest(context, read));
+                    } else {
+                        respond(context, RaftError.EAGAIN, "the replica cannot confirm reads now");
+                    }
                 }
                 case FRAME_TYPE_INSTALL_SNAPSHOT -> dispatchInstallSnapshot(request, context);
                 case FRAME_TYPE_ERROR, FRAME_TYPE_UNSPECIFIED, UNRECOGNIZED ->

@@ -4,11 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.raft.NotLeaderException;
+import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.jraft.JRaftTimerFactory;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.jraft.disruptor.EventHandler;
+import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.raft.testing.TestStore;
 import io.flaredb.raft.transport.GrpcTransport;
 import io.flaredb.shaded.jraft.JRaftUtils;
 import io.flaredb.shaded.jraft.Node;
@@ -19,6 +22,7 @@ import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotExecutorImpl;
 import io.flaredb.shaded.jraft.util.RpcFactoryHelper;
 import io.flaredb.shaded.jraft.util.Utils;
+import io.flaredb.storage.raftlog.CommitPosition;
 import java.io.IOException;
 import java.lang.invoke.MethodType;
 import java.net.URISyntaxException;
@@ -180,6 +184,26 @@ class JRaftCompatibilityTest {
                             mapper.ofConfigurationChange(
                                     status.get(TestCluster.DEADLINE.toSeconds(), TimeUnit.SECONDS)))
                     .isInstanceOf(NotLeaderException.class);
+        }
+    }
+
+    /** {@code CommitIndexRestorer} sets a private field, which JRaft has set to the log's end. */
+    @Test
+    void restartedFollowerAppliesItsLogUpToTheSavedCommitPosition() {
+        try (TestCluster cluster = new TestCluster(directory, 1_000_000)) {
+            TestStore store = cluster.open(1);
+            new RaftLogEditor(store.engine, TestCluster.REGION)
+                    .forceSingleVoter(
+                            TestCluster.peer(2),
+                            5,
+                            List.of(
+                                    PutStateMachine.put("key", "committed"),
+                                    PutStateMachine.put("key", "uncommitted")));
+            store.engine.replicas().log(TestCluster.REGION).save(new CommitPosition(1, 5));
+
+            store.start(TestCluster.REGION, 1, RaftConfiguration.UNKNOWN);
+
+            cluster.awaitValue(1, "key", "committed");
         }
     }
 

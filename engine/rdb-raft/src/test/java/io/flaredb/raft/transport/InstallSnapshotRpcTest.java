@@ -122,7 +122,7 @@ class InstallSnapshotRpcTest {
                         },
                         VOTE_GUARD,
                         pool);
-        service.register("c1-r1", new EmptyReplica(new RaftPeer(2, 2)));
+        service.register("c1-r1", new EmptyReplica(new RaftPeer(2, 2)), () -> false);
         RpcServer server =
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0),
