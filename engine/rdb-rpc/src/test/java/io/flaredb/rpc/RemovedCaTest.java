@@ -11,11 +11,15 @@ import io.flaredb.cert.CertificateAuthority.Validity;
 import io.flaredb.cert.CertifiedKey;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.proto.tunnel.OpenTunnelRequest;
+import io.flaredb.proto.tunnel.TunnelGrpc;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.connection.TlsConnectionGuard;
 import io.flaredb.rpc.http.HttpListener;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.http.HttpRoute;
+import io.flaredb.rpc.tunnel.TunnelService;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
 import io.grpc.ChannelCredentials;
@@ -31,7 +35,10 @@ import io.grpc.netty.shaded.io.netty.handler.ssl.SslContextBuilder;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslProvider;
 import java.io.IOException;
 import java.math.BigInteger;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
@@ -182,6 +189,40 @@ class RemovedCaTest {
         elapsed.set(Duration.ofDays(2));
 
         await().atMost(DEADLINE).until(watch::isDone);
+    }
+
+    /** The client trusts the server throughout, so only the relay can end the tunnel. */
+    @Test
+    void relayClosesTheTunnelOfARemovedCa() throws Exception {
+        TestCertificates clientCa = new TestCertificates(directory.resolve("clients"));
+        Identity root = clientCa.client("root");
+        TlsFiles files = TlsFiles.load(clientCa.ca(), node.cert(), node.key());
+        RpcServer relay =
+                RpcServer.start(
+                        ANY_PORT,
+                        ServerEnvironment.DEFAULT.withCredentials(
+                                files.serverCredentials(), files.channelCredentials()),
+                        List.of(),
+                        Duration.ZERO,
+                        new EventLoops());
+        resources.add(relay);
+        TunnelService.serve(relay, ServerAddress.of(relay.address())).addView(() -> 7, any -> true);
+        ServerSocket target = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"));
+        resources.add(target);
+        var credentials = TlsFiles.load(node.ca(), root.cert(), root.key()).channelCredentials();
+        var tunnel =
+                TunnelGrpc.newBlockingV2Stub(connect(relay.address(), credentials)).openTunnel();
+        String address = ANY_PORT.withPort(target.getLocalPort()).toString();
+        tunnel.write(OpenTunnelRequest.newBuilder().setAddress(address).build());
+        assertThat(tunnel.read()).isNotNull();
+        try (Socket socket = target.accept()) {
+            socket.setSoTimeout((int) DEADLINE.toMillis());
+
+            clientCa.addCa();
+            clientCa.removeOldCas();
+
+            assertThat(socket.getInputStream().read()).isEqualTo(-1);
+        }
     }
 
     private void rotate() {

@@ -8,12 +8,19 @@ import io.grpc.ChannelCredentials;
 import io.grpc.ServerCredentials;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.math.BigInteger;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.bouncycastle.asn1.x509.BasicConstraints;
+import org.bouncycastle.asn1.x509.Extension;
+import org.bouncycastle.cert.jcajce.JcaX509CertificateConverter;
+import org.bouncycastle.cert.jcajce.JcaX509CertificateHolder;
+import org.bouncycastle.cert.jcajce.JcaX509v3CertificateBuilder;
+import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
 
 /**
  * A CA in a directory that issues certificates for tests. Every issued certificate gets its own
@@ -150,6 +157,32 @@ public final class TestCertificates {
     public synchronized void removeOldCas() {
         authorities.subList(0, authorities.size() - 1).clear();
         writeCaFile();
+    }
+
+    /** Returns a CA certificate for the subject's name and key. */
+    public static X509Certificate certify(CertificateAuthority issuer, CertificateAuthority subject)
+            throws Exception {
+        X509Certificate original = subject.signer().certificate();
+        return new JcaX509CertificateConverter()
+                .getCertificate(
+                        new JcaX509v3CertificateBuilder(
+                                        issuer.signer().certificate(),
+                                        original.getSerialNumber().add(BigInteger.ONE),
+                                        original.getNotBefore(),
+                                        original.getNotAfter(),
+                                        original.getSubjectX500Principal(),
+                                        original.getPublicKey())
+                                .addExtension(
+                                        Extension.basicConstraints,
+                                        true,
+                                        new BasicConstraints(true))
+                                .copyAndAddExtension(
+                                        Extension.subjectKeyIdentifier,
+                                        false,
+                                        new JcaX509CertificateHolder(original))
+                                .build(
+                                        new JcaContentSignerBuilder("SHA256withECDSA")
+                                                .build(issuer.signer().key())));
     }
 
     private synchronized Identity issue(String name, List<String> hosts, Duration lifetime) {

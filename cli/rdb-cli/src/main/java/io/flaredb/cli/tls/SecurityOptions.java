@@ -118,6 +118,7 @@ public final class SecurityOptions {
                             keyFile,
                             clock,
                             check.andThen(new TlsHandshakeCheck(certificateFile)));
+            files.separateFrom(() -> accessControl.policy().getEtcdCaKeysList());
         } catch (TlsFileException e) {
             throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
         }

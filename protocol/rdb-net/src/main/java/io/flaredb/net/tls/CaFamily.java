@@ -1,5 +1,7 @@
 package io.flaredb.net.tls;
 
+import com.google.common.hash.Hasher;
+import com.google.common.hash.Hashing;
 import java.security.GeneralSecurityException;
 import java.security.PublicKey;
 import java.security.cert.X509Certificate;
@@ -40,17 +42,24 @@ public final class CaFamily {
 
     /** Returns whether a certificate has the key of a member. */
     public boolean contains(X509Certificate certificate) {
-        Object key = keyOf(certificate);
-        return members.stream().anyMatch(member -> keyOf(member).equals(key));
+        return members.stream().map(CaFamily::keyOf).anyMatch(keyOf(certificate)::equals);
     }
 
-    /** Ignores the encoding, of which one key can have several. */
-    private static Object keyOf(X509Certificate certificate) {
+    /**
+     * Returns the fingerprint of a certificate's key, in 64 hexadecimal digits. It ignores the
+     * encoding, of which one key can have several.
+     */
+    static String keyOf(X509Certificate certificate) {
         PublicKey key = certificate.getPublicKey();
+        Hasher hasher = Hashing.sha256().newHasher();
         if (key instanceof RSAPublicKey rsa) {
-            return rsa.getModulus();
+            hasher.putBytes(rsa.getModulus().toByteArray());
+        } else if (key instanceof ECPublicKey ec) {
+            hasher.putBytes(ec.getW().getAffineX().toByteArray());
+        } else {
+            hasher.putBytes(key.getEncoded());
         }
-        return key instanceof ECPublicKey ec ? ec.getW() : key;
+        return hasher.hash().toString();
     }
 
     private static boolean isSignedBy(X509Certificate certificate, X509Certificate issuer) {

@@ -42,6 +42,7 @@ public final class PeerTrustMonitor extends ChannelInboundHandlerAdapter {
     private Instant closeAt = Instant.MAX;
     private Instant verifyAt = Instant.MIN;
     private List<TlsMaterial> verifiedWith = List.of();
+    private List<String> verifiedWithout = List.of();
 
     private PeerTrustMonitor(TlsFiles files) {
         this.files = files;
@@ -69,6 +70,15 @@ public final class PeerTrustMonitor extends ChannelInboundHandlerAdapter {
     /** gRPC adds its TLS handler after this one, but before the first read. */
     @Override
     public void channelRead(ChannelHandlerContext context, Object message) {
+        // A starting server accepts connections before it knows the CAs of other servers. Any grace
+        // would let their holders in at every start.
+        if (chain.length > 0
+                && !files.remoteKeys().equals(verifiedWithout)
+                && !isTrusted(files.current().clock().instant())) {
+            ReferenceCountUtil.release(message);
+            context.close();
+            return;
+        }
         SslHandler tls = awaitsHandshake ? null : context.pipeline().get(SslHandler.class);
         if (tls != null) {
             awaitsHandshake = true;
@@ -130,10 +140,19 @@ public final class PeerTrustMonitor extends ChannelInboundHandlerAdapter {
 
     private boolean isTrusted(Instant now) {
         List<TlsMaterial> versions = files.trustVersions();
-        if (now.isBefore(verifyAt) && versions.equals(verifiedWith)) {
+        List<String> keys = files.remoteKeys();
+        if (now.isBefore(verifyAt)
+                && versions.equals(verifiedWith)
+                && keys.equals(verifiedWithout)) {
             return true;
         }
+        try {
+            files.verify(chain, isClient);
+        } catch (CertificateException e) {
+            return false;
+        }
         verifiedWith = versions;
+        verifiedWithout = keys;
         verifyAt =
                 Arrays.stream(chain)
                         .map(each -> each.getNotAfter().toInstant())
@@ -141,12 +160,7 @@ public final class PeerTrustMonitor extends ChannelInboundHandlerAdapter {
                         .filter(now::isBefore)
                         .min(Instant::compareTo)
                         .orElse(Instant.MAX);
-        try {
-            files.verify(chain, isClient);
-            return true;
-        } catch (CertificateException e) {
-            return false;
-        }
+        return true;
     }
 
     private static final class InputDiscarder extends ChannelInboundHandlerAdapter {

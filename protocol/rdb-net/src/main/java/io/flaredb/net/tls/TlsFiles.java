@@ -21,6 +21,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
@@ -47,6 +48,7 @@ public final class TlsFiles {
 
     private final List<Path> paths;
     private final List<TlsFiles> separated = new CopyOnWriteArrayList<>();
+    private volatile Supplier<List<String>> remoteKeys = List::of;
     private final AtomicBoolean isPolling = new AtomicBoolean();
     private volatile long readAtNanos = System.nanoTime();
     private Consumer<TlsMaterial> check; // guarded by this
@@ -198,6 +200,30 @@ public final class TlsFiles {
         other.separated.add(this);
     }
 
+    /**
+     * Also rejects every chain that is valid only through a CA of another server's separated files.
+     * The CAs that these files show as their own are exempt, so that one server's mistake cannot
+     * lock out the others, and an operator can overrule it by editing the CA file.
+     *
+     * @param keys returns the {@link #separatedKeys} of other servers; called for every read
+     */
+    public void separateFrom(Supplier<List<String>> keys) {
+        remoteKeys = keys;
+    }
+
+    /** Returns the fingerprints of the CA keys of the separated files. */
+    public List<String> separatedKeys() {
+        return separated.stream()
+                .flatMap(other -> other.current.family().members().stream())
+                .map(CaFamily::keyOf)
+                .distinct()
+                .toList();
+    }
+
+    List<String> remoteKeys() {
+        return remoteKeys.get();
+    }
+
     /** Returns the versions on which the result of {@link #verify} depends. */
     List<TlsMaterial> trustVersions() {
         return Stream.concat(Stream.of(this), separated.stream()).map(TlsFiles::current).toList();
@@ -210,21 +236,26 @@ public final class TlsFiles {
     }
 
     /**
-     * Checks that a trusted chain needs no CA of the {@linkplain #separateFrom separated files}.
-     * The peer chooses the order and may add certificates, so this verifies the chain without those
-     * CAs instead of inspecting it.
+     * Checks that a trusted chain needs no CA of the separated files. The peer chooses the order
+     * and may add certificates, so this verifies the chain without those CAs instead of inspecting
+     * it.
      */
     void checkSeparation(X509Certificate[] chain, boolean isServer) throws CertificateException {
-        List<CaFamily> families = separated.stream().map(other -> other.current.family()).toList();
+        List<String> local = separatedKeys();
+        List<String> remote = remoteKeys();
         Predicate<X509Certificate> isForeign =
-                each -> families.stream().anyMatch(family -> family.contains(each));
+                each -> {
+                    String key = CaFamily.keyOf(each);
+                    return local.contains(key)
+                            || (remote.contains(key) && !current.family().contains(each));
+                };
         X509Certificate foreign = Arrays.stream(chain).filter(isForeign).findFirst().orElse(null);
         if (foreign == null) {
             return;
         }
         CertificateException rejection =
                 new CertificateException(
-                        "its chain passes through the CA '%s', which belongs to another port; use a certificate from this port's CA"
+                        "its chain passes through the CA '%s', which belongs or belonged to another port; use a certificate from this port's CA"
                                 .formatted(foreign.getSubjectX500Principal()));
         if (isForeign.test(chain[0])) {
             throw rejection;

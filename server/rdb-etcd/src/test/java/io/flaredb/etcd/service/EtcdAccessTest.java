@@ -68,6 +68,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.stub.MetadataUtils;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -80,6 +81,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.logging.Logger;
@@ -609,15 +611,54 @@ class EtcdAccessTest {
                 .hasMessageContaining("permission denied");
     }
 
-    /** The store keeps advertising the URL of its first port. */
+    /** The client keeps trusting the server, so only the server can end the connection. */
+    @Test
+    void gatewayEndsTheForwardedWatchOfARemovedCa(@TempDir Path directory) throws Exception {
+        TestCertificates clientCa = new TestCertificates(directory);
+        var server = ownCa.server("etcd");
+        var leaked = clientCa.client("any");
+        TlsFiles files = TlsFiles.load(clientCa.ca(), server.cert(), server.key());
+        try (EtcdServer port = serve(forwardingStore, files);
+                HttpClient client =
+                        HttpClient.newBuilder()
+                                .sslContext(
+                                        TlsFiles.load(ownCa.ca(), leaked.cert(), leaked.key())
+                                                .sslContext())
+                                .build()) {
+            HttpRequest watch =
+                    HttpRequest.newBuilder(URI.create("https://" + port.address() + "/v3/watch"))
+                            .POST(
+                                    BodyPublishers.ofString(
+                                            "{\"create_request\":{\"key\":\"eA==\"}}"))
+                            .build();
+            var lines = client.send(watch, BodyHandlers.ofLines()).body().iterator();
+            assertThat(lines.next()).contains("\"created\":true");
+            var end =
+                    CompletableFuture.runAsync(
+                            () -> lines.forEachRemaining(unused -> {}), Thread.ofVirtual()::start);
+
+            clientCa.addCa();
+            clientCa.removeOldCas();
+
+            await().atMost(Duration.ofSeconds(30)).until(end::isDone);
+            assertThatThrownBy(() -> client.send(watch, BodyHandlers.ofLines()).body().close())
+                    .isInstanceOf(IOException.class);
+        }
+    }
+
     private EtcdServer serveWithOwnCa(StoreServer store) {
+        return serve(store, ownCa.server("etcd").load());
+    }
+
+    /** The store keeps advertising the URL of its first port. */
+    private EtcdServer serve(StoreServer store, TlsFiles files) {
         var urls = Map.copyOf(store.node().services().ownUrls());
         EtcdServer port =
                 EtcdServer.start(
                         store,
                         EtcdServer.DEFAULT_NAME,
                         new HostAndPort("127.0.0.1", 0),
-                        EtcdServerOptions.DEFAULT.withTls(ownCa.server("etcd").load()));
+                        EtcdServerOptions.DEFAULT.withTls(files));
         urls.forEach(store.node().services()::publish);
         return port;
     }

@@ -1,5 +1,6 @@
 package io.flaredb.node.tls;
 
+import static io.flaredb.testcerts.TestCertificates.certify;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -14,12 +15,12 @@ import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.grpc.ManagedChannel;
+import io.grpc.StatusRuntimeException;
 import io.grpc.TlsChannelCredentials;
 import io.grpc.TlsServerCredentials;
 import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthGrpc;
 import java.io.IOException;
-import java.math.BigInteger;
 import java.nio.file.Path;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
@@ -28,18 +29,13 @@ import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import javax.net.ssl.X509TrustManager;
-import org.bouncycastle.asn1.x509.BasicConstraints;
-import org.bouncycastle.asn1.x509.Extension;
-import org.bouncycastle.cert.jcajce.JcaX509CertificateConverter;
-import org.bouncycastle.cert.jcajce.JcaX509CertificateHolder;
-import org.bouncycastle.cert.jcajce.JcaX509v3CertificateBuilder;
-import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The CAs are unrelated until a test lets one {@link #certify} another. */
+/** The CAs are unrelated until a test lets one certify another. */
 class DedicatedCertificateCheckTest {
     private static final Validity VALIDITY = Validity.of(Duration.ofDays(1));
 
@@ -167,6 +163,60 @@ class DedicatedCertificateCheckTest {
         }
     }
 
+    @Test
+    void clusterRejectsAChainThroughACaThatAnotherNodeReports() throws Exception {
+        TlsFiles reporter = loadCluster();
+        TlsFiles etcd = loadEtcd(reporter);
+        TlsFiles cluster = loadCluster();
+
+        cluster.separateFrom(reporter::separatedKeys);
+
+        assertOnlyFor(etcd, cluster, etcdCa, certify(middle, etcdCa), certify(clusterCa, middle));
+    }
+
+    @Test
+    void anotherNodeCannotExcludeTheIssuerOfAServersOwnCertificate() throws Exception {
+        TlsFiles reporter = loadCluster();
+        loadEtcd(reporter);
+        write("other", etcdCa, certify(middle, etcdCa), certify(clusterCa, middle));
+        TlsFiles other = TlsFiles.load(file("cluster.ca"), file("other.crt"), file("other.key"));
+
+        other.separateFrom(reporter::separatedKeys);
+
+        assertOnlyFor(other, reporter, etcdCa, certify(middle, etcdCa), certify(clusterCa, middle));
+    }
+
+    @Test
+    void openConnectionGetsNoFurtherCallOnceTheServerKnowsItsCa() throws Exception {
+        TlsFiles reporter = loadCluster();
+        loadEtcd(reporter);
+        var keys = new AtomicReference<List<String>>(List.of());
+        TlsFiles cluster = loadCluster();
+        cluster.separateFrom(keys::get);
+        write("client", etcdCa, certify(middle, etcdCa), certify(clusterCa, middle));
+        TlsFiles client = TlsFiles.load(file("cluster.ca"), file("client.crt"), file("client.key"));
+        try (RpcServer server =
+                RpcServer.start(
+                        HostAndPort.parse("127.0.0.1:0"),
+                        cluster.serverCredentials(),
+                        List.of(),
+                        Duration.ZERO)) {
+            ManagedChannel channel =
+                    RpcChannel.to(server.address(), client.channelCredentials()).build();
+            try {
+                var health = HealthGrpc.newBlockingStub(channel);
+                assertThat(health.check(HealthCheckRequest.getDefaultInstance())).isNotNull();
+
+                keys.set(reporter.separatedKeys());
+
+                assertThatThrownBy(() -> health.check(HealthCheckRequest.getDefaultInstance()))
+                        .isInstanceOf(StatusRuntimeException.class);
+            } finally {
+                channel.shutdownNow();
+            }
+        }
+    }
+
     /** Presents a certificate of the issuer with the further certificates in every order. */
     private static void assertOnlyFor(
             TlsFiles own, TlsFiles other, CertificateAuthority issuer, X509Certificate... further)
@@ -234,31 +284,5 @@ class DedicatedCertificateCheckTest {
 
     private static X509Certificate root(CertificateAuthority ca) {
         return ca.signer().certificate();
-    }
-
-    /** Returns a CA certificate for the subject's name and key. */
-    private static X509Certificate certify(
-            CertificateAuthority issuer, CertificateAuthority subject) throws Exception {
-        X509Certificate original = root(subject);
-        return new JcaX509CertificateConverter()
-                .getCertificate(
-                        new JcaX509v3CertificateBuilder(
-                                        root(issuer),
-                                        original.getSerialNumber().add(BigInteger.ONE),
-                                        original.getNotBefore(),
-                                        original.getNotAfter(),
-                                        original.getSubjectX500Principal(),
-                                        original.getPublicKey())
-                                .addExtension(
-                                        Extension.basicConstraints,
-                                        true,
-                                        new BasicConstraints(true))
-                                .copyAndAddExtension(
-                                        Extension.subjectKeyIdentifier,
-                                        false,
-                                        new JcaX509CertificateHolder(original))
-                                .build(
-                                        new JcaContentSignerBuilder("SHA256withECDSA")
-                                                .build(issuer.signer().key())));
     }
 }

@@ -390,7 +390,7 @@ public final class PlacementDriver implements AutoCloseable {
                         .setRegionSettings(splitPolicy.settings())
                         .setAutoSplit(splitPolicy.splitsAutomatically())
                         .setClusterVersion(after.clusterVersion());
-        AccessPolicy policy = state.policy();
+        AccessPolicy policy = policyAdmin.recordEtcdCas(request.getEtcdCaKeysList());
         if (policy.getRevision() > request.getPolicyRevision()) {
             response.setPolicy(policy);
         }

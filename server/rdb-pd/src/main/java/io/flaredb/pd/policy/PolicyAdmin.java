@@ -5,6 +5,7 @@ import static io.flaredb.rpc.auth.CallerIdentity.ROOT;
 import com.google.protobuf.Message;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.PolicyState;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.CreateRoleRequest;
 import io.flaredb.proto.auth.CreateTokenRequest;
@@ -22,7 +23,9 @@ import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
 import io.flaredb.proto.auth.Token;
 import io.flaredb.proto.auth.User;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -98,6 +101,24 @@ public final class PolicyAdmin {
             PolicyEditor editor = new PolicyEditor(state.policy(), wallClock.getAsLong());
             edit.action().accept(editor);
             return state.with(editor.finish(), edit.requestId());
+        });
+    }
+
+    /**
+     * Adds the CAs that a store reports to the policy, and returns the current policy. Blocks only
+     * if one is new.
+     */
+    public AccessPolicy recordEtcdCas(List<String> reported) {
+        // A longer report would never be contained in the policy, and would change it every time.
+        List<String> keys = reported.stream().limit(PolicyEditor.MAX_ETCD_CAS).toList();
+        AccessPolicy policy = metadata.policy();
+        if (keys.isEmpty() || Set.copyOf(policy.getEtcdCaKeysList()).containsAll(keys)) {
+            return policy;
+        }
+        return metadata.changePolicy(state -> {
+            PolicyEditor editor = new PolicyEditor(state.policy(), wallClock.getAsLong());
+            editor.addEtcdCas(keys);
+            return new PolicyState(editor.finish(), state.requestIds());
         });
     }
 

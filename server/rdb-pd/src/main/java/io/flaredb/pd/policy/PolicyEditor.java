@@ -17,8 +17,10 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.SequencedSet;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -39,6 +41,7 @@ final class PolicyEditor {
     static final int MAX_ROLES_PER_USER = 32;
     static final int MAX_GRANTS = 8_192;
     static final int MAX_TOKENS = 4_096;
+    static final int MAX_ETCD_CAS = 1_024;
 
     /** A heartbeat response carries the whole policy. */
     static final int MAX_BYTES = 1024 * 1024;
@@ -50,12 +53,14 @@ final class PolicyEditor {
             Grant.newBuilder().setPermission(Permission.PERMISSION_ADMIN).build();
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}");
     private static final Pattern TOKEN_ID = Pattern.compile("[A-Za-z0-9]{1,32}");
+    private static final Pattern FINGERPRINT = Pattern.compile("[0-9a-f]{64}");
     private static final Comparator<Grant> GRANT_ORDER =
             Comparator.comparing(Grant::getPrefix, ByteString.unsignedLexicographicalComparator())
                     .thenComparingInt(Grant::getPermissionValue);
 
     private final Map<String, User> users = new TreeMap<>();
     private final Map<String, Role> roles = new TreeMap<>();
+    private final SequencedSet<String> etcdCaKeys;
     private final long nowMillis;
     private final long revision;
 
@@ -63,6 +68,7 @@ final class PolicyEditor {
         policy.getUsersList().forEach(user -> users.put(user.getName(), user));
         policy.getRolesList().forEach(role -> roles.put(role.getName(), role));
         users.putIfAbsent(ROOT, User.newBuilder().setName(ROOT).build());
+        this.etcdCaKeys = new LinkedHashSet<>(policy.getEtcdCaKeysList());
         this.nowMillis = nowMillis;
         // A placement driver that was restored from a backup still supersedes the stores' policies.
         this.revision = Math.max(policy.getRevision() + 1, nowMillis);
@@ -166,9 +172,24 @@ final class PolicyEditor {
         setGrants(roleName, grants);
     }
 
+    /** Evicts the oldest keys beyond the limit. A store reports a CA again while it trusts it. */
+    void addEtcdCas(List<String> keys) {
+        for (String key : keys) {
+            if (!FINGERPRINT.matcher(key).matches()) {
+                throw new InvalidRequest(
+                        "an entry of etcd_ca_keys is invalid; it must be 64 hexadecimal digits in lower case");
+            }
+            etcdCaKeys.addLast(key);
+            if (etcdCaKeys.size() > MAX_ETCD_CAS) {
+                etcdCaKeys.removeFirst();
+            }
+        }
+    }
+
     /** Adds the users and roles of a backup; see ImportPolicy in authpb.proto. Idempotent. */
     void importPolicy(AccessPolicy backup, String caller) {
         User callerBefore = caller.equals(ROOT) ? null : users.get(caller);
+        addEtcdCas(backup.getEtcdCaKeysList());
         for (Role role : backup.getRolesList()) {
             checkName("role", role.getName());
             Set<Grant> grants = new TreeSet<>(GRANT_ORDER);
@@ -230,7 +251,8 @@ final class PolicyEditor {
         if (exceeded != null) {
             throw new PolicyRejected(exceeded);
         }
-        return build();
+        // The keys do not count toward MAX_BYTES, so that a full policy cannot fail a heartbeat.
+        return build().toBuilder().addAllEtcdCaKeys(etcdCaKeys).build();
     }
 
     private AccessPolicy build() {

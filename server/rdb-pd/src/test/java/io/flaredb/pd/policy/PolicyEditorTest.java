@@ -142,6 +142,26 @@ class PolicyEditorTest {
     }
 
     @Test
+    void keepsTheNewestEtcdCasAcrossChangesAndARestore() {
+        List<String> keys = etcdCaKeys(PolicyEditor.MAX_ETCD_CAS + 1);
+        editor.addEtcdCas(keys);
+        PolicyEditor next = new PolicyEditor(editor.finish(), NOW);
+        next.createRole("app");
+        PolicyEditor restored = new PolicyEditor(AccessPolicy.getDefaultInstance(), NOW);
+
+        restored.importPolicy(next.finish(), "root");
+        restored.importPolicy(AccessPolicy.getDefaultInstance(), "root");
+
+        assertThat(restored.finish().getEtcdCaKeysList()).isEqualTo(keys.subList(1, keys.size()));
+        assertThatThrownBy(() -> editor.addEtcdCas(List.of("a".repeat(65))))
+                .isInstanceOf(InvalidRequest.class);
+    }
+
+    private static List<String> etcdCaKeys(int count) {
+        return IntStream.range(0, count).mapToObj("%064x"::formatted).toList();
+    }
+
+    @Test
     void limitsTheTotalSize() {
         editor.createRole("app");
         for (int i = 0; i < 300; i++) {
@@ -173,7 +193,7 @@ class PolicyEditorTest {
                     .setCreatedMs(NOW)
                     .setExpiresMs(NOW + 1);
         }
-        return policy.build();
+        return policy.addAllEtcdCaKeys(etcdCaKeys(PolicyEditor.MAX_ETCD_CAS)).build();
     }
 
     private static Grant read(String prefix) {

@@ -4,6 +4,7 @@ import com.google.common.collect.Lists;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.proto.epoch.RegionEpochs;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ProcessStats;
@@ -114,6 +115,7 @@ public final class HeartbeatTask implements Runnable {
     private final AutoSplitter splitter;
     private final BooleanSupplier isStalled;
     private final ServerCondition condition;
+    private final @Nullable TlsFiles tls;
     private final LogRateLimiter unconfirmedLog = new LogRateLimiter();
     private final Duration sessionTtl;
     private final Consumer<Throwable> onFatal;
@@ -191,6 +193,7 @@ public final class HeartbeatTask implements Runnable {
         this.lastSessionExpiryNanos = clock.nanoTime() - SESSION_EXPIRY_INTERVAL_NANOS;
         this.isStalled = isStalled;
         this.condition = environment.condition();
+        this.tls = TlsFiles.sourceOf(environment.channelCredentials());
         this.recoverer = recoverer;
         this.banDetector = banDetector;
         this.traffic = traffic;
@@ -315,6 +318,9 @@ public final class HeartbeatTask implements Runnable {
         reportedVersions.keySet().retainAll(counts.keySet());
         List<Region> changed = changedRegions();
         heartbeat.addAllChangedRegions(changed);
+        if (tls != null) {
+            heartbeat.addAllEtcdCaKeys(tls.separatedKeys());
+        }
         traffic.report(counts).ifPresent(heartbeat::setTraffic);
         StoreStats.Builder reported = StoreStats.newBuilder();
         ProcessUsage.Sampler sampler = process;
