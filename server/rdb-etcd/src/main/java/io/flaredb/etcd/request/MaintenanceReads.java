@@ -1,6 +1,7 @@
 package io.flaredb.etcd.request;
 
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.KeyVersion;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -111,12 +112,18 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                     long revision =
                             page.getRevision() > 0 ? page.getRevision() : state.getRevision();
                     boolean isFirst = page.getStartKey().isEmpty();
+                    if (!isFirst && page.getVersionBase() != state.getVersionBase()) {
+                        throw EtcdError.COMPACTED.exception();
+                    }
                     TxnPlan.checkRevision(
                             revision,
                             isFirst ? state.getCompactRevision() : state.getSweepRevision(),
                             state.getRevision());
                     var response = KeySpaceResponse.newBuilder();
-                    var hash = PageHash.newBuilder().setCompactRevision(state.getCompactRevision());
+                    var hash =
+                            PageHash.newBuilder()
+                                    .setCompactRevision(state.getCompactRevision())
+                                    .setVersionBase(state.getVersionBase());
                     long[] sizeBytes = {0};
                     reader.scan(
                             page.getStartKey(),

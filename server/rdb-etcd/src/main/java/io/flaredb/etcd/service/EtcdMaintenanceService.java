@@ -1,6 +1,5 @@
 package io.flaredb.etcd.service;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmResponse;
@@ -113,18 +112,20 @@ public final class EtcdMaintenanceService implements BindableService {
     private CompletableFuture<HashKVResponse> hashKv(
             HashKVRequest request, RequestContext context) {
         CompletableFuture<HashKVResponse> result = new CompletableFuture<>();
-        hashFrom(ByteString.EMPTY, request.getRevision(), 0, context, result);
+        hashFrom(
+                HashPage.newBuilder().setRevision(request.getRevision()).build(),
+                0,
+                context,
+                result);
         return result;
     }
 
     /** Uses no chain of futures, whose length would grow with the key space. */
     private void hashFrom(
-            ByteString startKey,
-            long revision,
+            HashPage page,
             int sumBefore,
             RequestContext context,
             CompletableFuture<HashKVResponse> result) {
-        var page = HashPage.newBuilder().setRevision(revision).setStartKey(startKey);
         keySpace.readReplica(KeySpaceRequest.newBuilder().setHash(page).build(), context)
                 .whenComplete((response, error) -> {
                     if (error != null) {
@@ -140,8 +141,14 @@ public final class EtcdMaintenanceService implements BindableService {
                                         .setCompactRevision(response.getHash().getCompactRevision())
                                         .build());
                     } else {
-                        long fixed = revision > 0 ? revision : response.getRevision();
-                        hashFrom(response.getResumeKey(), fixed, sum, context, result);
+                        var next =
+                                page.toBuilder()
+                                        .setStartKey(response.getResumeKey())
+                                        .setVersionBase(response.getHash().getVersionBase());
+                        if (page.getRevision() <= 0) {
+                            next.setRevision(response.getRevision());
+                        }
+                        hashFrom(next.build(), sum, context, result);
                     }
                 });
     }

@@ -84,6 +84,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -377,7 +378,7 @@ class EtcdStateMachineTest {
     }
 
     /** Applies one log entry, and returns whether it must take a revision. */
-    private boolean changeRandomly(Random random, TreeMap<String, Long> keys) {
+    private boolean changeRandomly(Random random, SortedMap<String, Long> keys) {
         String key = randomKey(random);
         switch (random.nextInt(20)) {
             case 0 -> {
@@ -407,7 +408,7 @@ class EtcdStateMachineTest {
         }
     }
 
-    private void assertRange(TreeMap<String, Long> keys, long revision, String end) {
+    private void assertRange(SortedMap<String, Long> keys, long revision, String end) {
         var entries =
                 ResponseEntries.ofRead(clientReader(), new KeyCounts().on(clientReader(), state()));
         ChangePosition position = ChangePosition.after(revision);

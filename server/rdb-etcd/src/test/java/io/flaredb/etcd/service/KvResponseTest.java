@@ -9,10 +9,13 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.proto.HashPage;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.rpc.memory.ResponseWriter;
+import io.flaredb.server.StoreNode;
+import io.flaredb.storage.RegionId;
 import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
@@ -78,16 +81,39 @@ class KvResponseTest {
                                     .getCount())
                     .isPositive();
 
-            try (var batch =
-                    node.engine()
-                            .replicas()
-                            .newBatch(node.regionOf(client.namespace().prefix()).id())) {
-                batch.raiseVersionBase(1L << 60);
-                batch.commit();
-            }
+            raiseVersionBase(node, client);
 
             assertThatThrownBy(() -> client.execute(page.build(), KeySpaceClient.AS_NODE).join())
                     .hasMessageContaining("has been compacted");
+        }
+    }
+
+    @Test
+    void hashDoesNotContinueAfterAnUnsafeRecovery(@TempDir Path directory) {
+        try (TestKeySpace space = new TestKeySpace(directory)) {
+            space.kv().put(put("k", "v").build());
+            var node = space.cluster().store().node();
+            var client = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+            var page = KeySpaceRequest.newBuilder().setHash(HashPage.getDefaultInstance());
+            KeySpaceResponse first = client.execute(page.build(), KeySpaceClient.AS_NODE).join();
+            page.getHashBuilder()
+                    .setRevision(first.getRevision())
+                    .setStartKey(ByteString.copyFromUtf8("k"))
+                    .setVersionBase(first.getHash().getVersionBase());
+            client.execute(page.build(), KeySpaceClient.AS_NODE).join();
+
+            raiseVersionBase(node, client);
+
+            assertThatThrownBy(() -> client.execute(page.build(), KeySpaceClient.AS_NODE).join())
+                    .hasMessageContaining("has been compacted");
+        }
+    }
+
+    private static void raiseVersionBase(StoreNode node, KeySpaceClient client) {
+        RegionId region = node.regionOf(client.namespace().prefix()).id();
+        try (var batch = node.engine().replicas().newBatch(region)) {
+            batch.raiseVersionBase(1L << 60);
+            batch.commit();
         }
     }
 
