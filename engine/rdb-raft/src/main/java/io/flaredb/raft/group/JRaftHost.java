@@ -306,7 +306,7 @@ public final class JRaftHost implements RaftHost {
         group.attachNode(node); // callbacks may run before init() returns
         boolean ready = false;
         try {
-            ready = node.init(createNodeOptions(group, snapshots, initial));
+            ready = node.init(createNodeOptions(group, stored, snapshots, initial));
         } finally {
             if (!ready) {
                 // Detach the node so that close() does not join it: JRaft would wait forever for
@@ -324,9 +324,12 @@ public final class JRaftHost implements RaftHost {
     }
 
     private <R> TransportOptions createNodeOptions(
-            JRaftGroup<R> group, SnapshotManager snapshots, RaftConfiguration initial) {
+            JRaftGroup<R> group,
+            StoredReplica stored,
+            SnapshotManager snapshots,
+            RaftConfiguration initial) {
         RaftTiming timing = options.timing();
-        RaftLog log = engine.replicas().log(group.region());
+        RaftLog log = stored.log();
         TransportOptions nodeOptions =
                 new TransportOptions(
                         connections,
@@ -344,7 +347,7 @@ public final class JRaftHost implements RaftHost {
                         space::tryUseReserveForData,
                         group.machine()::addsData,
                         System::nanoTime));
-        nodeOptions.setFsm(new StateMachineAdapter<>(group, engine, group.machine(), snapshots));
+        nodeOptions.setFsm(new StateMachineAdapter<>(group, stored, snapshots));
         nodeOptions.setServiceFactory(new JRaftStorageFactory(log, snapshots, onFatal));
         nodeOptions.setInitialConf(PeerIdCodec.of(initial));
         // JRaft requires storage URIs, but JRaftStorageFactory ignores them.

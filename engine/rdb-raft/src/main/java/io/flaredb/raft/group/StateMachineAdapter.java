@@ -19,7 +19,6 @@ import io.flaredb.shaded.jraft.storage.snapshot.SnapshotReader;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotWriter;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
-import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.CommitPosition;
@@ -47,21 +46,19 @@ final class StateMachineAdapter<R> implements StateMachine {
     private final StorageEngine engine;
     private final io.flaredb.raft.StateMachine<R> machine;
     private final SnapshotManager snapshots;
+    private final CommitPositionWriter commitPositions;
 
     // Accessed only by the apply thread.
     private final List<Entry> batch = new ArrayList<>();
     private final List<@Nullable Proposal<R>> proposals = new ArrayList<>();
     private long batchBytes;
 
-    StateMachineAdapter(
-            JRaftGroup<R> group,
-            StorageEngine engine,
-            io.flaredb.raft.StateMachine<R> machine,
-            SnapshotManager snapshots) {
+    StateMachineAdapter(JRaftGroup<R> group, StoredReplica stored, SnapshotManager snapshots) {
         this.group = group;
         this.region = group.region();
-        this.engine = engine;
-        this.machine = machine;
+        this.engine = stored.engine();
+        this.commitPositions = new CommitPositionWriter(stored);
+        this.machine = group.machine();
         this.snapshots = snapshots;
     }
 
@@ -136,8 +133,10 @@ final class StateMachineAdapter<R> implements StateMachine {
             long startNanos = System.nanoTime();
             List<R> results = machine.apply(List.copyOf(batch));
             long applyNanos = System.nanoTime() - startNanos;
-            if (machine.replaysWithoutLeader()) {
-                saveCommitPosition(batch.getLast());
+            Entry last = batch.getLast();
+            // Before the responses, so that a replay includes the acknowledged writes in the log.
+            if (machine.replaysWithoutLeader() && last.index() > group.replayEndIndex()) {
+                commitPositions.save(new CommitPosition(last.index(), last.term()));
             }
             FailPoint.RESPONDING.reached();
             if (results.size() != batch.size()) {
@@ -173,19 +172,6 @@ final class StateMachineAdapter<R> implements StateMachine {
             batch.clear();
             proposals.clear();
             batchBytes = 0;
-        }
-    }
-
-    /**
-     * Precedes the responses, so that a replay includes every write that this replica acknowledged.
-     */
-    private void saveCommitPosition(Entry last) {
-        try {
-            if (last.index() > group.replayEndIndex()) {
-                engine.replicas().log(region).save(new CommitPosition(last.index(), last.term()));
-            }
-        } catch (NotWritableException e) {
-            LOG.debug("region {} keeps an earlier commit position", region, e);
         }
     }
 

@@ -18,17 +18,8 @@ class StoredReplicaTest {
     @Test
     void trustsASavedCommitPositionOnlyWhereTheLogHasItsTerm(@TempDir Path directory) {
         try (StorageEngine engine = StorageEngine.open(directory, TestStore.SMALL)) {
-            new RaftLogEditor(engine, TestCluster.REGION)
-                    .forceSingleVoter(TestCluster.peer(1), 5, List.of()); // two entries of term 5
-            RaftLog log = engine.replicas().log(TestCluster.REGION);
-            var replica =
-                    new StoredReplica(
-                            TestCluster.REGION,
-                            TestCluster.peer(1),
-                            log,
-                            engine,
-                            new PutStateMachine(TestCluster.REGION, engine),
-                            true);
+            StoredReplica replica = replicaWithTwoEntriesOfTerm5(engine);
+            RaftLog log = replica.log();
             assertThat(replica.commitIndex()).isZero();
 
             log.save(new CommitPosition(1, 5));
@@ -43,5 +34,31 @@ class StoredReplicaTest {
             log.reset(1);
             assertThat(log.readCommitPosition()).isEqualTo(CommitPosition.NONE);
         }
+    }
+
+    @Test
+    void keepsItsCommitPositionUntilTheLogHasAnEntryOfTheNextTerm(@TempDir Path directory) {
+        try (StorageEngine engine = StorageEngine.open(directory, TestStore.SMALL)) {
+            StoredReplica replica = replicaWithTwoEntriesOfTerm5(engine);
+            var writer = new CommitPositionWriter(replica);
+            writer.save(new CommitPosition(1, 5));
+            writer.save(new CommitPosition(2, 5));
+
+            writer.save(new CommitPosition(4, 6));
+
+            assertThat(replica.commitIndex()).isEqualTo(2);
+        }
+    }
+
+    private static StoredReplica replicaWithTwoEntriesOfTerm5(StorageEngine engine) {
+        new RaftLogEditor(engine, TestCluster.REGION)
+                .forceSingleVoter(TestCluster.peer(1), 5, List.of());
+        return new StoredReplica(
+                TestCluster.REGION,
+                TestCluster.peer(1),
+                engine.replicas().log(TestCluster.REGION),
+                engine,
+                new PutStateMachine(TestCluster.REGION, engine),
+                true);
     }
 }
