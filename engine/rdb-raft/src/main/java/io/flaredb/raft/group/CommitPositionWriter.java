@@ -1,5 +1,6 @@
 package io.flaredb.raft.group;
 
+import io.flaredb.raft.Entry;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.raftlog.CommitPosition;
 import org.slf4j.Logger;
@@ -14,23 +15,22 @@ final class CommitPositionWriter {
 
     private final StoredReplica replica;
 
-    /** The durable log has a committed entry of this term. */
-    private long storedTerm;
+    private CommitPosition saved = CommitPosition.NONE;
 
     CommitPositionWriter(StoredReplica replica) {
         this.replica = replica;
     }
 
     /**
-     * Keeps the previous position until the log has an entry of the new one's term. A replica can
-     * apply entries before it has stored them, and a crash would then leave no usable position.
+     * Saves the position of an applied entry. A crash can precede the first durable entry of its
+     * term, so the position also has the commit index of the earlier terms.
      */
-    void save(CommitPosition position) {
+    void save(Entry applied) {
+        long storedIndex =
+                applied.term() == saved.term() ? saved.storedIndex() : replica.commitIndex();
+        saved = new CommitPosition(applied.index(), applied.term(), storedIndex);
         try {
-            if (position.term() == storedTerm || replica.commitIndexAt(position) != 0) {
-                replica.log().save(position);
-                storedTerm = position.term();
-            }
+            replica.log().save(saved);
         } catch (NotWritableException e) {
             LOG.debug("region {} keeps an earlier commit position", replica.region(), e);
         }

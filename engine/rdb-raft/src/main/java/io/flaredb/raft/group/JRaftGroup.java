@@ -150,8 +150,18 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         return Math.max(0, leaderCommitIndex - lastIndex.getAsLong());
     }
 
+    /** Uses JRaft's applied index, because some entries do not advance that of the storage. */
     @Override
-    public long replayEndIndex() {
+    public boolean isReplaying() {
+        Node running = node;
+        try {
+            return running == null || running.getLastAppliedLogIndex() < replayEndIndex;
+        } catch (IllegalStateException e) {
+            throw statusMapper.closed();
+        }
+    }
+
+    long replayEndIndex() {
         return replayEndIndex;
     }
 
@@ -332,7 +342,9 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
      */
     boolean mayConfirmReads() {
         List<RaftPeer> voters = members.voters();
-        return state.role() == GroupState.Role.LEADER
+        GroupState published = state; // may lag behind JRaft by whole terms
+        return published.role() == GroupState.Role.LEADER
+                && published.term() == savedTerm.getAsLong()
                 && (voters.isEmpty() || voters.contains(self));
     }
 

@@ -55,11 +55,11 @@ public interface RaftGroup<R> extends AutoCloseable {
     long applyingIndex();
 
     /**
-     * Returns the index up to which this replica applies its log after its start without a leader,
-     * or 0. See {@link io.flaredb.raft.StateMachine#replaysWithoutLeader}.
+     * Returns whether this replica has yet to apply entries that it had applied before its start.
+     * May block. See {@link io.flaredb.raft.StateMachine#replaysWithoutLeader}.
      */
-    default long replayEndIndex() {
-        return 0;
+    default boolean isReplaying() {
+        return false;
     }
 
     /**

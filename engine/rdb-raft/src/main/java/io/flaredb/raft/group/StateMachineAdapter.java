@@ -21,7 +21,6 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
-import io.flaredb.storage.raftlog.CommitPosition;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -136,7 +135,7 @@ final class StateMachineAdapter<R> implements StateMachine {
             Entry last = batch.getLast();
             // Before the responses, so that a replay includes the acknowledged writes in the log.
             if (machine.replaysWithoutLeader() && last.index() > group.replayEndIndex()) {
-                commitPositions.save(new CommitPosition(last.index(), last.term()));
+                commitPositions.save(last);
             }
             FailPoint.RESPONDING.reached();
             if (results.size() != batch.size()) {

@@ -48,12 +48,9 @@ record StoredReplica(
      * to it (Raft paper, section 5.3).
      */
     long commitIndex() {
-        return commitIndexAt(log.readCommitPosition());
-    }
-
-    long commitIndexAt(CommitPosition committed) {
-        long index = Math.min(committed.index(), log.lastIndex());
-        return termAt(index) == committed.term() ? index : 0;
+        CommitPosition saved = log.readCommitPosition();
+        long index = Math.min(saved.index(), log.lastIndex());
+        return termAt(index) == saved.term() ? index : saved.storedIndex();
     }
 
     @Override

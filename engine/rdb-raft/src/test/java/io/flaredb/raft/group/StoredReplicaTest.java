@@ -2,6 +2,7 @@ package io.flaredb.raft.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.raft.Entry;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
@@ -22,13 +23,13 @@ class StoredReplicaTest {
             RaftLog log = replica.log();
             assertThat(replica.commitIndex()).isZero();
 
-            log.save(new CommitPosition(1, 5));
+            log.save(new CommitPosition(1, 5, 0));
             assertThat(replica.commitIndex()).isEqualTo(1);
 
-            log.save(new CommitPosition(9, 5));
+            log.save(new CommitPosition(9, 5, 0));
             assertThat(replica.commitIndex()).isEqualTo(2);
 
-            log.save(new CommitPosition(2, 6));
+            log.save(new CommitPosition(2, 6, 0));
             assertThat(replica.commitIndex()).isZero();
 
             log.reset(1);
@@ -37,17 +38,24 @@ class StoredReplicaTest {
     }
 
     @Test
-    void keepsItsCommitPositionUntilTheLogHasAnEntryOfTheNextTerm(@TempDir Path directory) {
+    void usesTheEarlierCommitIndexUntilTheLogHasAnEntryOfTheNextTerm(@TempDir Path directory) {
         try (StorageEngine engine = StorageEngine.open(directory, TestStore.SMALL)) {
             StoredReplica replica = replicaWithTwoEntriesOfTerm5(engine);
             var writer = new CommitPositionWriter(replica);
-            writer.save(new CommitPosition(1, 5));
-            writer.save(new CommitPosition(2, 5));
+            writer.save(entry(1, 5));
+            writer.save(entry(2, 5));
 
-            writer.save(new CommitPosition(4, 6));
+            writer.save(entry(4, 6));
 
             assertThat(replica.commitIndex()).isEqualTo(2);
+            new RaftLogEditor(engine, TestCluster.REGION)
+                    .forceSingleVoter(TestCluster.peer(1), 6, List.of());
+            assertThat(replica.commitIndex()).isEqualTo(4);
         }
+    }
+
+    private static Entry entry(long index, long term) {
+        return new Entry(index, term, new byte[0], null);
     }
 
     private static StoredReplica replicaWithTwoEntriesOfTerm5(StorageEngine engine) {

@@ -13,7 +13,7 @@ import java.util.Arrays;
  * raft_state     [region id u64][u8 1]        hard state: [term u64][vote UTF-8]; absent: none
  * raft_state     [region id u64][u8 2]        first index: [u64]; absent: 1
  * raft_state     [region id u64][u8 3]        indexes of configuration entries: [u64]...
- * raft_state     [region id u64][u8 4]        commit position: [index u64][term u64]; absent: none
+ * raft_state     [region id u64][u8 4]        commit position: [index, term, stored index: u64]
  * default        unused; RocksDB requires it
  * </pre>
  *

@@ -157,7 +157,7 @@ final class RegionLog {
 
     /** Unlike the other writes, this one is durable only after the next fsync. */
     void save(CommitPosition position) throws DiskWriteException {
-        byte[] encoded = encode(List.of(position.index(), position.term()));
+        byte[] encoded = encode(List.of(position.index(), position.term(), position.storedIndex()));
         store.write(batch -> putState(batch, LogKeys.commitPosition(region), encoded));
     }
 
@@ -167,7 +167,7 @@ final class RegionLog {
                         rocks -> decode(rocks.get(store.state(), LogKeys.commitPosition(region))));
         return switch (stored.size()) {
             case 0 -> CommitPosition.NONE;
-            case 2 -> new CommitPosition(stored.getFirst(), stored.getLast());
+            case 3 -> new CommitPosition(stored.get(0), stored.get(1), stored.get(2));
             default -> throw corrupt("commit position");
         };
     }

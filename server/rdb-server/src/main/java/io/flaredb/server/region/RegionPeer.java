@@ -369,7 +369,7 @@ public final class RegionPeer {
      * Returns whether the replica has yet to apply entries that it had applied before its restart.
      */
     public boolean isReplaying() {
-        return engine.appliedIndex(id) < query(RaftGroup::replayEndIndex, Long.MAX_VALUE);
+        return query(RaftGroup::isReplaying, true);
     }
 
     /** Returns whether the log still has its first entry. */
