@@ -15,6 +15,7 @@ import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthGrpc;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.List;
@@ -58,6 +59,48 @@ class TlsFilesTest {
         certificates.renew(node, Duration.ofMinutes(-1));
         assertThat(files.reload().chain()).containsExactly(next.certificate());
         assertThat(files.reloads()).isOne();
+    }
+
+    @Test
+    void dropsARemovedCaAlthoughTheFilesAreUnusable() throws Exception {
+        Identity node = certificates.node();
+        TlsFiles files = node.load();
+        X509Certificate[] oldRoot = {certificates.client("root").certificate()};
+        certificates.addCa();
+        X509Certificate[] newRoot = {certificates.client("root").certificate()};
+        assertThat(trusts(files, oldRoot)).isTrue();
+
+        Files.writeString(node.key(), "");
+        certificates.removeOldCas();
+
+        assertThat(List.of(trusts(files, oldRoot), trusts(files, newRoot)))
+                .containsExactly(false, true);
+        assertThat(files.isStale()).isTrue();
+        certificates.renew(node);
+        assertThat(files.reload().chain()).containsExactly(node.certificate());
+        assertThat(files.isStale()).isFalse();
+    }
+
+    @Test
+    void keepsItsCasIfAnUnusableVersionHasNoneOfThem() throws Exception {
+        Identity node = certificates.node();
+        TlsFiles files = node.load();
+        X509Certificate[] root = {certificates.client("root").certificate()};
+
+        Files.writeString(node.key(), "");
+        Files.write(node.ca(), Files.readAllBytes(certificates.foreign().ca()));
+
+        assertThat(trusts(files, root)).isTrue();
+        assertThat(files.isStale()).isTrue();
+    }
+
+    private static boolean trusts(TlsFiles files, X509Certificate[] chain) {
+        try {
+            files.reload().trustManager().checkClientTrusted(chain, "UNKNOWN");
+            return true;
+        } catch (CertificateException e) {
+            return false;
+        }
     }
 
     /** Kubernetes updates a mounted secret by replacing a symbolic link to a directory. */

@@ -11,6 +11,7 @@ import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.time.InstantSource;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
@@ -36,7 +37,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Every TLS handshake compares the files with the loaded version, so a new connection always
  * uses the newest usable contents. A {@link PeerTrustMonitor} does so for open connections. If the
  * files are unusable, for example half-written or a mismatched pair, the previous version stays in
- * use and a warning is logged. There is no thread and nothing to close. Thread-safe.
+ * use, without the CAs that were removed, and a warning is logged. There is no thread and nothing
+ * to close. Thread-safe.
  */
 public final class TlsFiles {
     private static final System.Logger LOG = System.getLogger(TlsFiles.class.getName());
@@ -316,8 +318,25 @@ public final class TlsFiles {
                 failedReloads.incrementAndGet();
                 LOG.log(Level.WARNING, "keeping the previous TLS certificates: " + problem);
             }
+            dropRemovedAuthorities();
         }
         return current;
+    }
+
+    /**
+     * A problem with another file must not keep a removed CA trusted. A CA file with none of the
+     * trusted CAs is probably the wrong file, and would lock out every peer.
+     */
+    private void dropRemovedAuthorities() {
+        List<X509Certificate> kept = new ArrayList<>(current.authorities());
+        try {
+            if (kept.retainAll(PemFile.read(paths.get(0)).certificates()) && !kept.isEmpty()) {
+                current = new TlsMaterial(current, List.copyOf(kept));
+                LOG.log(Level.WARNING, "no longer trusting the CAs that have left " + paths.get(0));
+            }
+        } catch (TlsFileException e) {
+            LOG.log(Level.DEBUG, "the CA file is unusable", e);
+        }
     }
 
     /** Returns how many new versions of the files have been loaded. */

@@ -49,6 +49,18 @@ public final class TlsMaterial {
         this.trustManager = trustManagerAt(null);
     }
 
+    /** Copies a version with fewer CAs. No contents of the files correspond to the copy. */
+    TlsMaterial(TlsMaterial previous, List<X509Certificate> authorities) {
+        this.isClient = previous.isClient;
+        this.clock = previous.clock;
+        this.files = List.of();
+        this.authorities = authorities;
+        this.chain = previous.chain;
+        this.family = previous.family;
+        this.key = previous.key;
+        this.trustManager = trustManagerAt(null);
+    }
+
     /** Returns the trusted CA certificates. */
     public List<X509Certificate> authorities() {
         return authorities;
