@@ -41,6 +41,7 @@
     <module>integrations/flaredb-spring-boot-starter</module>
     <module>examples/java</module>
     <module>examples/spring-boot</module>
+    <module>tests/rdb-cluster-tests</module>
     <module>tests/rdb-it</module>
     <module>tests/rdb-fuzz</module>
     <module>tests/rdb-jetcd-client</module>
@@ -109,6 +110,7 @@
     <!-- Tests with these JUnit tags run only with -Pci or -Pfull; see CONTRIBUTING.md. -->
     <flaredb.it.excludedTags>ci,full</flaredb.it.excludedTags>
     <flaredb.test.parameters>
+      flaredb.module = ${project.artifactId}
       junit.jupiter.execution.parallel.enabled = true
       junit.jupiter.execution.parallel.mode.default = same_thread
       junit.jupiter.execution.parallel.mode.classes.default = concurrent

@@ -53,4 +53,4 @@ maven . -pl :rdb-it -am verify \
     -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false \
     -Dflaredb.it.javaOptions= -Dflaredb.test.console \
     -Dflaredb.it.strict=true \
-    -Dflaredb.it.kills="$kills" -Dflaredb.it.powerLosses="$power_losses" -Dflaredb.it.seed="$seed"
+    -Dflaredb.it.kills="$kills" -Dflaredb.it.powerLosses="$power_losses" -Dflaredb.seed="$seed"

@@ -63,4 +63,4 @@ maven . -pl :rdb-it -am verify \
     -Dtest=NoUnitTests -Dit.test="$tests" -Dflaredb.it.excludedTags=none \
     -Dsurefire.failIfNoSpecifiedTests=false -Dfailsafe.failIfNoSpecifiedTests=false \
     -Dflaredb.it.javaOptions= -Dflaredb.test.console \
-    -Dflaredb.it.failovers="$rounds" -Dflaredb.it.missedWrites="$writes" -Dflaredb.it.seed="$seed"
+    -Dflaredb.it.failovers="$rounds" -Dflaredb.it.missedWrites="$writes" -Dflaredb.seed="$seed"

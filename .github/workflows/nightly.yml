@@ -9,6 +9,35 @@ permissions:
   contents: read
 
 jobs:
+  disturbed:
+    strategy:
+      fail-fast: false
+      matrix:
+        disturbance: [one-core, busy, pauses]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: debian:13 # see ci.yml
+      options: --privileged --init
+    steps:
+      - name: Install the programs that the default tests need
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update -q
+          apt-get install -y -q --no-install-recommends ca-certificates gcc git libc6-dev maven \
+              openjdk-25-jdk-headless openssl procps
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/test.sh --disturb ${{ matrix.disturbance }} --runs 3
+      - name: Save the test output
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: test-runs-${{ matrix.disturbance }}
+          path: target/test-runs
+
   full:
     runs-on: ubuntu-24.04
     timeout-minutes: 280

@@ -28,16 +28,6 @@
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-server</artifactId>
     </dependency>
-    <dependency>
-      <groupId>io.flaredb</groupId>
-      <artifactId>rdb-testcerts</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.flaredb</groupId>
-      <artifactId>rdb-testfaults</artifactId>
-      <scope>test</scope>
-    </dependency>
   </dependencies>
 
   <build>

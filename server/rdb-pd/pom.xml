@@ -82,7 +82,9 @@
             <configuration>
               <groups>lincheck</groups>
               <excludedGroups>${flaredb.it.excludedTags}</excludedGroups>
-              <properties combine.self="override" /> <!-- one class at a time -->
+              <properties> <!-- one class at a time -->
+                <configurationParameters>flaredb.module = ${project.artifactId}</configurationParameters>
+              </properties>
               <includes>
                 <include>**/*LincheckTest.java</include>
               </includes>

@@ -32,12 +32,12 @@ class EmbeddedCorruptionTest {
 
     @Test
     void stopsAfterReadDetectsCorruption() throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
+        try (FlareDb db = FlareDb.openEmbedded(dir, EmbeddedFlareDbTest.OPTIONS)) {
             db.raw().put(CORRUPTED, Bytes.utf8(WRITTEN));
             db.raw().put(INTACT, INTACT); // the last log entry is read at startup
         }
         flipAByteOf(WRITTEN, dir);
-        try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
+        try (FlareDb db = FlareDb.openEmbedded(dir, EmbeddedFlareDbTest.OPTIONS)) {
             assertThatThrownBy(() -> db.raw().get(CORRUPTED))
                     .isInstanceOf(CorruptionException.class)
                     .hasMessageContaining("is corrupt");
@@ -54,18 +54,18 @@ class EmbeddedCorruptionTest {
     void failsToOpenWhenLogReplayDetectsCorruption() throws Exception {
         Path original = dir.resolve("original");
         long version;
-        try (FlareDb db = FlareDb.openEmbedded(original, FlareDbContract.OPTIONS)) {
+        try (FlareDb db = FlareDb.openEmbedded(original, EmbeddedFlareDbTest.OPTIONS)) {
             CasResult first = db.cas().put(CORRUPTED, 0, Bytes.utf8(WRITTEN));
             version = ((CasResult.Swapped) first).version();
         }
-        try (FlareDb db = FlareDb.openEmbedded(original, FlareDbContract.OPTIONS)) {
+        try (FlareDb db = FlareDb.openEmbedded(original, EmbeddedFlareDbTest.OPTIONS)) {
             db.cas().put(CORRUPTED, version, INTACT);
             copy(original, dir.resolve("killed")); // the last write is only in the Raft log
         }
         flipAByteOf(WRITTEN, dir.resolve("killed"));
 
-        assertThatThrownBy(
-                        () -> FlareDb.openEmbedded(dir.resolve("killed"), FlareDbContract.OPTIONS))
+        assertThatThrownBy(() ->
+                        FlareDb.openEmbedded(dir.resolve("killed"), EmbeddedFlareDbTest.OPTIONS))
                 .isInstanceOf(CorruptionException.class)
                 .hasMessageContaining("is corrupt");
     }

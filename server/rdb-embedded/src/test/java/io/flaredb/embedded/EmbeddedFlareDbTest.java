@@ -1,29 +1,24 @@
 package io.flaredb.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.CasBatchResult;
-import io.flaredb.client.CasOperation;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.VersionedValue;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.server.InitialRegions;
-import io.flaredb.server.region.RegionDescriptors;
-import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
@@ -35,13 +30,16 @@ import org.junit.jupiter.api.parallel.Isolated;
 /** Tests opening an embedded store and validating its data directory. */
 @Isolated("inspects all threads of the process")
 class EmbeddedFlareDbTest {
+    static final FlareDbOptions OPTIONS =
+            FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
+
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
 
     @TempDir Path dir;
 
     private static FlareDb open(Path dataDir) {
-        return FlareDb.openEmbedded(dataDir, FlareDbContract.OPTIONS);
+        return FlareDb.openEmbedded(dataDir, OPTIONS);
     }
 
     @Test
@@ -56,7 +54,7 @@ class EmbeddedFlareDbTest {
 
     @Test
     void doesNotWriteWhenUpdateFunctionExceedsDeadline() {
-        FlareDbOptions shortTimeout = FlareDbContract.OPTIONS.withTimeout(Duration.ofSeconds(1));
+        FlareDbOptions shortTimeout = OPTIONS.withTimeout(Duration.ofSeconds(1));
         try (FlareDb db = FlareDb.openEmbedded(dir, shortTimeout)) {
             Function<Optional<Bytes>, Bytes> slow =
                     value -> {
@@ -144,28 +142,6 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void opensDirectoryWithSeveralRegions() {
-        InitialRegions split = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
-        LocalCluster.start(dir, LocalCluster.DEFAULTS.withInitialRegions(split)).close();
-        Map<Bytes, Bytes> entries = new LinkedHashMap<>();
-        for (String letter : List.of("z", "a", "i", "b", "q")) {
-            entries.put(Bytes.utf8(letter), VALUE);
-        }
-        try (FlareDb db = open(dir)) {
-            db.raw().batchPut(entries);
-
-            assertThat(db.raw().batchGet(entries.keySet())).isEqualTo(entries);
-            assertThat(
-                            db.cas()
-                                    .batch(
-                                            List.of(
-                                                    CasOperation.swap(Bytes.utf8("a"), 0, VALUE),
-                                                    CasOperation.swap(Bytes.utf8("b"), 0, VALUE))))
-                    .isInstanceOf(CasBatchResult.Swapped.class);
-        }
-    }
-
-    @Test
     void rejectsMissingStoreDirectory() throws Exception {
         Path store = dir.resolve("data/store");
         Path elsewhere = dir.resolve("elsewhere");
@@ -191,33 +167,19 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void rejectsStoreThatDoesNotCoverAllKeys() {
-        InitialRegions split = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
-        LocalCluster.start(dir, LocalCluster.DEFAULTS.withInitialRegions(split)).close();
-        for (String startKey : List.of("p", "h", "")) {
-            removeRegionStartingAt(Bytes.utf8(startKey));
+    void acceptsTheOverlapOfAnInterruptedChange() {
+        List<Region> stored = List.of(region("", "p"), region("c", "g"), region("p", ""));
 
-            assertThatThrownBy(() -> open(dir))
-                    .isInstanceOf(RequestRejectedException.class)
-                    .hasMessage(
-                            ("data directory %s has no region for the keys starting at \"%s\";"
-                                            + " embedded mode supports only one store")
-                                    .formatted(dir.resolve("store"), startKey));
-        }
+        assertThatCode(() -> EmbeddedFlareDb.requireAllKeysLocal(Path.of("data"), stored))
+                .doesNotThrowAnyException();
     }
 
-    /** Removes a region as if it had moved to another store. */
-    private void removeRegionStartingAt(Bytes start) {
-        try (StorageEngine store =
-                StorageEngine.open(dir.resolve("store"), LocalCluster.DEFAULTS.storage())) {
-            store.regions()
-                    .forEach((id, stored) -> {
-                        Region region = RegionDescriptors.parse(id, stored);
-                        if (start.equals(Bytes.wrap(region.getStartKey().toByteArray()))) {
-                            store.removeRegion(id);
-                        }
-                    });
-        }
+    private static Region region(String start, String end) {
+        return Region.newBuilder()
+                .setStartKey(ByteString.copyFromUtf8(start))
+                .setEndKey(ByteString.copyFromUtf8(end))
+                .addPeers(Peer.getDefaultInstance())
+                .build();
     }
 
     @Test
@@ -261,24 +223,5 @@ class EmbeddedFlareDbTest {
         assertThatThrownBy(() -> FlareDb.connect("127.0.0.1:1", null))
                 .isInstanceOf(NullPointerException.class)
                 .hasMessage("options");
-    }
-
-    @Test
-    void usesSameDirectoryLayoutAsServers() {
-        try (FlareDb db = open(dir)) {
-            db.raw().put(KEY, VALUE);
-            db.cas().put(KEY, 0, VALUE);
-        }
-        long timestamp;
-        try (LocalCluster cluster = LocalCluster.start(dir);
-                FlareDb db = FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS)) {
-            assertThat(db.raw().get(KEY)).contains(VALUE);
-            db.cas().put(KEY, 1, Bytes.utf8("w"));
-            timestamp = db.tso().next();
-        }
-        try (FlareDb db = open(dir)) {
-            assertThat(db.cas().get(KEY)).contains(new VersionedValue(2, Bytes.utf8("w")));
-            assertThat(db.tso().next()).isGreaterThan(timestamp);
-        }
     }
 }

@@ -22,7 +22,7 @@ class EmbeddedScanTest {
 
     @Test
     void checksDeadlineBetweenPages() {
-        try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
+        try (FlareDb db = FlareDb.openEmbedded(dir, EmbeddedFlareDbTest.OPTIONS)) {
             for (int i = 0; i < 10; i++) { // 40 MB cannot be read in a millisecond
                 db.raw().put(Bytes.utf8("k" + i), VALUE);
             }

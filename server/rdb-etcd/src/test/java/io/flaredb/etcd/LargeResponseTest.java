@@ -29,6 +29,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
+import io.flaredb.testlog.TestSeed;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.InputStream;
 import java.io.InputStreamReader;
@@ -67,8 +68,7 @@ class LargeResponseTest {
 
     @BeforeAll
     void start(@TempDir Path directory) {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         random = new Random(seed);
         space = new TestKeySpace(directory, ServerEnvironment.DEFAULT.withMeterRegistry(metrics));
         stored = load("big/", 120);

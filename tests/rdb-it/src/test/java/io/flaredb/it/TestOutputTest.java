@@ -8,11 +8,13 @@ import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
 
 import io.flaredb.testlog.TestOutputListener;
+import io.flaredb.testlog.TestSeed;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 import org.junit.platform.engine.DiscoverySelector;
@@ -41,10 +43,22 @@ class TestOutputTest {
 
         @Test
         void fails() {
-            System.out.println("seed 42");
+            var unused = TestSeed.get();
             IntStream.range(0, 1_000).forEach(i -> System.err.println("line " + i));
             assertThat(runningSample).isFalse();
         }
+    }
+
+    /** A class that fails before any of its tests starts. */
+    static class BrokenSample {
+        @BeforeAll
+        static void start() {
+            assertThat(runningSample).isFalse();
+        }
+
+        @Test
+        @Tag("ci")
+        void neverStarts() {}
     }
 
     /** A class that is skipped before any of its tests starts. */
@@ -89,8 +103,34 @@ class TestOutputTest {
     }
 
     @Test
-    void failureShowsItsSeedAndItsLastLines() {
-        assertThat(consoleOf("fails")).contains("seed 42", "line 999").doesNotContain("line 500");
+    void failureShowsItsLastLines() {
+        assertThat(consoleOf("fails")).contains("line 999").doesNotContain("line 500");
+    }
+
+    @Test
+    void summaryNamesAFailedTestWithItsLogItsSeedAndTheCommandThatRepeatsIt() {
+        long seed = TestSeed.get();
+        Path log = Path.of("target/test-output", Sample.class.getName() + ".log");
+
+        assertThat(consoleOf("fails"))
+                .endsWith(
+                        """
+                        Tests run: 1, Failures: 1, Skipped: 0
+                          FAILED TestOutputTest$Sample#fails
+                            log:    %s
+                            seed:   %d
+                            repeat: mvn -pl :rdb-sample -am package -Dtest='TestOutputTest$Sample#fails' \
+                        -Dsurefire.failIfNoSpecifiedTests=false -Dflaredb.seed=%2$d
+                        """
+                                .formatted(log.toAbsolutePath(), seed));
+    }
+
+    @Test
+    void commandRepeatsAClassThatFailedToStartWithItsTaggedTests() {
+        assertThat(consoleOf(selectClass(BrokenSample.class)))
+                .contains("FAILED TestOutputTest$BrokenSample\n", "seed:   none")
+                .endsWith(
+                        "-Dtest='TestOutputTest$BrokenSample' -Dsurefire.failIfNoSpecifiedTests=false -Pci\n");
     }
 
     private static String consoleOf(String method) {
@@ -109,7 +149,10 @@ class TestOutputTest {
                                     .enableTestExecutionListenerAutoRegistration(false)
                                     .build())
                     .execute(
-                            LauncherDiscoveryRequestBuilder.request().selectors(tests).build(),
+                            LauncherDiscoveryRequestBuilder.request()
+                                    .selectors(tests)
+                                    .configurationParameter("flaredb.module", "rdb-sample")
+                                    .build(),
                             new TestOutputListener());
         } finally {
             System.setOut(original);

@@ -22,8 +22,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
+import java.util.function.Consumer;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.support.descriptor.ClassSource;
@@ -35,8 +35,8 @@ import org.junit.platform.launcher.TestPlan;
 /**
  * Sends standard output and standard error to {@code target/test-output/CLASS.log}, and prints an
  * excerpt when a test fails. {@code -Dflaredb.test.console} disables this. Surefire's own
- * redirection never shows the files, and CI keeps only the console. A summary counts the tests, and
- * gives the reason for each skipped one.
+ * redirection never shows the files, and CI keeps only the console. A summary counts the tests,
+ * gives the reason for each skipped one, and tells how to repeat each failed one.
  *
  * <p>Test classes run concurrently. A thread's output belongs to the class that started the thread.
  * A pooled thread can outlive that class, and then writes to all running classes.
@@ -44,7 +44,7 @@ import org.junit.platform.launcher.TestPlan;
 public final class TestOutputListener implements TestExecutionListener {
     private static final Path DIRECTORY = Path.of("target", "test-output").toAbsolutePath();
     private static final int SHOWN_LINES = 150;
-    private static final int SHOWN_SEEDS = 10;
+    private static final Pattern SEED = Pattern.compile("^seed (?:= )?(-?\\d+)");
     private static final long OVERDUE_MINUTES = 5;
     private static final ThreadLocal<@Nullable ClassLog> OWNER = new InheritableThreadLocal<>();
 
@@ -53,6 +53,7 @@ public final class TestOutputListener implements TestExecutionListener {
     private final AtomicInteger tests = new AtomicInteger();
     private final AtomicInteger failures = new AtomicInteger();
     private final Map<String, String> skipped = new ConcurrentSkipListMap<>(); // by unique ID
+    private final Map<String, FailedTest> failed = new ConcurrentSkipListMap<>(); // by name
     private final Timer watchdog = new Timer("test-watchdog", true);
     private volatile @Nullable TestPlan plan;
     private volatile PrintStream console = System.out;
@@ -117,8 +118,14 @@ public final class TestOutputListener implements TestExecutionListener {
         ClassLog log = logOf(test);
         if (result.getStatus() == TestExecutionResult.Status.FAILED) {
             failures.incrementAndGet();
+            FailedTest failure =
+                    log == null
+                            ? FailedTest.of(requireNonNull(plan), test, null, null)
+                            : FailedTest.of(requireNonNull(plan), test, log.file, log.lastSeed());
+            failed.putIfAbsent(failure.name(), failure);
             if (log != null) {
-                log.show("FAILED " + test.getDisplayName());
+                result.getThrowable().map(Throwable::toString).ifPresent(log.out::println);
+                log.show("FAILED " + failure.name());
             }
         }
         if (log != null && running.remove(test.getUniqueId(), log)) {
@@ -141,6 +148,7 @@ public final class TestOutputListener implements TestExecutionListener {
                                             failures.get(),
                                             skipped.size()));
             skipped.values().forEach(line -> summary.append("\n  skipped ").append(line));
+            failed.values().forEach(test -> summary.append("\n").append(test.describe()));
             console.println(summary);
         }
     }
@@ -193,31 +201,32 @@ public final class TestOutputListener implements TestExecutionListener {
             show("STILL RUNNING after " + OVERDUE_MINUTES + " minutes");
         }
 
-        /** Prints the last lines, and the last seeds before them. */
+        /** Prints the last lines. */
         void show(String reason) {
-            Deque<String> seeds = new ArrayDeque<>();
             Deque<String> last = new ArrayDeque<>();
-            try (var reader = new BufferedReader(new FileReader(file.toFile(), UTF_8))) {
-                for (String line = reader.readLine(); line != null; line = reader.readLine()) {
-                    last.add(line);
-                    String dropped = last.size() > SHOWN_LINES ? last.remove() : "";
-                    if (dropped.contains("seed")) {
-                        seeds.add(dropped);
-                    }
-                    if (seeds.size() > SHOWN_SEEDS) {
-                        seeds.remove();
-                    }
+            forEachLine(line -> {
+                last.add(line);
+                if (last.size() > SHOWN_LINES) {
+                    last.remove();
                 }
-            } catch (IOException e) {
-                last.add("cannot read the file: " + e);
-            }
+            });
             console.println(
-                    Stream.concat(seeds.stream(), last.stream())
-                            .collect(
-                                    Collectors.joining(
-                                            "\n  | ",
-                                            reason + "; the end of " + file + ":\n  | ",
-                                            "")));
+                    reason + "; the end of " + file + ":\n  | " + String.join("\n  | ", last));
+        }
+
+        @Nullable String lastSeed() {
+            Deque<String> seeds = new ArrayDeque<>();
+            forEachLine(
+                    line -> SEED.matcher(line).results().forEach(seed -> seeds.add(seed.group(1))));
+            return seeds.peekLast();
+        }
+
+        private void forEachLine(Consumer<String> action) {
+            try (var reader = new BufferedReader(new FileReader(file.toFile(), UTF_8))) {
+                reader.lines().forEach(action);
+            } catch (IOException e) {
+                action.accept("cannot read the file: " + e);
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-/** Listeners that JUnit loads into every test JVM. Thread-safe. */
+/** Listeners that JUnit loads into every test JVM, and its random seed. Thread-safe. */
 @NullMarked
 package io.flaredb.testlog;
 

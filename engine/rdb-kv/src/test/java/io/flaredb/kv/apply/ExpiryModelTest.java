@@ -23,6 +23,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.flaredb.testfaults.DirectoryCopy;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -50,7 +51,7 @@ final class ExpiryModelTest extends StateMachineFixture {
     private static final List<Bytes> LEASES =
             List.of(Bytes.utf8("1".repeat(16)), Bytes.utf8("2".repeat(16)));
 
-    private final long seed = Long.getLong("flaredb.seed", System.nanoTime());
+    private final long seed = TestSeed.get();
     private final Random random = new Random(seed);
     private final List<KvStateMachine.CommittedEntry> log = new ArrayList<>();
 
@@ -66,7 +67,6 @@ final class ExpiryModelTest extends StateMachineFixture {
 
     @Test
     void matchesTheModelOnEveryReplica(@TempDir Path followerDirs) {
-        System.out.println("seed " + seed);
         KvStateMachine leader =
                 new KvStateMachine(
                         engine.replicas(),

@@ -18,6 +18,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.testfaults.DirectoryCopy;
+import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -182,8 +183,7 @@ class ResultBlockTest extends StateMachineFixture {
 
     @Test
     void replicasAgreeRegardlessOfBatchingAndCrashes() throws IOException {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         List<Entry> log = randomLog(random, 3_000);
         List<DedupResult> outcomes = new ArrayList<>();

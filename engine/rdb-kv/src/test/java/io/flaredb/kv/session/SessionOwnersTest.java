@@ -10,6 +10,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
+import io.flaredb.testlog.TestSeed;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
@@ -87,8 +88,7 @@ class SessionOwnersTest extends StateMachineFixture {
 
     @Test
     void retryWithOrWithoutAnOwnerNeverExecutesAgain() {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         Map<Long, DedupResult> decided = new HashMap<>();
         for (int step = 0; step < 1_500; step++) {

@@ -8,6 +8,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.ResultCodec;
 import io.flaredb.storage.RegionId;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -26,8 +27,7 @@ class SessionTableTest extends StateMachineFixture {
 
     @Test
     void matchesReferenceModel() {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         for (int round = 0; round < 20; round++) {
             new Round(random, "seed " + seed + ", round " + round, new RegionId(1 + round)).run();

@@ -11,6 +11,7 @@ import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.shaded.jraft.option.LogStorageOptions;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.testlog.TestSeed;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -123,7 +124,7 @@ class EngineLogStorageTest {
 
     @Test
     void cacheMatchesDiskAfterRandomOperations() {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         for (int step = 0; step < 300; step++) {
             long first = log.getFirstLogIndex();

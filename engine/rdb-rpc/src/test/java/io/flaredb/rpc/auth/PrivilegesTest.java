@@ -7,6 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.Permission;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -60,7 +61,7 @@ class PrivilegesTest {
 
     @Test
     void allowsExactlyTheKeysWithAGrantedPrefix() {
-        long seed = new Random().nextLong();
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         List<Bytes> keys = new ArrayList<>(List.of(Bytes.EMPTY));
         for (int i = 0; keys.get(i).size() < 3; i++) {

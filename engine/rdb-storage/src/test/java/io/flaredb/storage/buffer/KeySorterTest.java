@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
@@ -18,7 +19,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class KeySorterTest {
-    private final long seed = System.nanoTime();
+    private final long seed = TestSeed.get();
     private final Random random = new Random(seed);
 
     @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -27,8 +28,7 @@ class WriteBatchEncoderTest {
 
     @Test
     void matchesRocksDbWriteBatchEncoding() throws RocksDBException {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         List<Mutation> changes = changes(new Random(seed));
         try (Options options = new Options().setCreateIfMissing(true);
                 RocksDB rocks = RocksDB.open(options, dir.toString());

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -36,8 +37,7 @@ class WriteBufferIndexTest {
 
     @Test
     void matchesReferenceMap() {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         Map<Mutation, Mutation> last =
                 new TreeMap<>(Comparator.comparing(Mutation::family).thenComparing(Mutation::key));

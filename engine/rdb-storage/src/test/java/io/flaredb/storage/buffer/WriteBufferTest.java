@@ -8,6 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.testlog.TestSeed;
 import java.nio.ByteBuffer;
 import java.util.AbstractList;
 import java.util.ArrayList;
@@ -283,7 +284,7 @@ class WriteBufferTest {
      */
     @Test
     void batchesStayAtomicDuringConcurrentDrains() throws Exception {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         Map<Bytes, Long> rocks = new ConcurrentHashMap<>();
         buffer =
                 new WriteBuffer(

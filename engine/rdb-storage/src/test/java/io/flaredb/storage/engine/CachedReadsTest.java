@@ -13,6 +13,7 @@ import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.snapshot.SnapshotFiles;
+import io.flaredb.testlog.TestSeed;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -124,7 +125,7 @@ final class CachedReadsTest extends EngineFixture {
     @Test
     @Timeout(60)
     void readsStayMonotonicDuringDrainsAndEvictions() throws Exception {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         StorageOptions options = new StorageOptions(8 << 20, 1 << 20, 64 << 10);
         AtomicBoolean done = new AtomicBoolean();
         try (StorageEngine store = StorageEngine.open(otherDir.resolve("data"), options)) {

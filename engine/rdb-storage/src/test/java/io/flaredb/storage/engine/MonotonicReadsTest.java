@@ -11,6 +11,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -37,7 +38,7 @@ final class MonotonicReadsTest extends EngineFixture {
     private static final int READERS = 3;
     private static final int TOO_LARGE = 300; // exceeds the row cache's entry size
 
-    private final long seed = new Random().nextLong();
+    private final long seed = TestSeed.get();
     private final RegionWorkload[] workloads = {new RegionWorkload(0), new RegionWorkload(1)};
     private final AtomicBoolean written = new AtomicBoolean();
 
@@ -178,7 +179,6 @@ final class MonotonicReadsTest extends EngineFixture {
     @Test
     @Timeout(120)
     void readsAreNeverOlderThanCompletedReadsOrWrites() throws Exception {
-        System.out.println("seed " + seed);
         Random seeds = new Random(seed);
         List<Future<?>> readers = new ArrayList<>();
         try (ExecutorService threads = Executors.newCachedThreadPool()) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.NavigableMap;
@@ -51,8 +52,7 @@ class ScanCacheTest {
     @ParameterizedTest
     @ValueSource(ints = {1, 1_000, 50_000, 1 << 20})
     void returnsWhatItsSourceReturns(int maxBytes) {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         random.ints(50, 0, 100).forEach(i -> stored.put(key(i), new byte[random.nextInt(2_000)]));
         for (int round = 0; round < 100; round++) {

@@ -7,6 +7,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.testfaults.DirectoryCopy;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,7 +29,7 @@ class RaftLogStoreModelTest {
 
     @TempDir Path temp;
 
-    private final long seed = Long.getLong("flaredb.seed", System.nanoTime());
+    private final long seed = TestSeed.get();
     private final Random random = new Random(seed);
 
     @Test

@@ -69,6 +69,7 @@ import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
+import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -141,8 +142,7 @@ class EtcdStateMachineTest {
 
     @Test
     void sweepKeepsEveryRetainedRevisionAndFinallyOnlyTheLiveKeys() {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         Map<Long, List<String>> states = new HashMap<>();
         for (int i = 0; i < 200; i++) {
@@ -345,8 +345,7 @@ class EtcdStateMachineTest {
 
     @Test
     void requestsBetweenTheStepsOfWritesSeeWholeRevisions() {
-        long seed = Long.getLong("flaredb.test.seed", System.nanoTime());
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         // The keys and their leases, by revision.
         List<TreeMap<String, Long>> expected =
@@ -441,8 +440,7 @@ class EtcdStateMachineTest {
     @Test
     void snapshotsAndCompletingReadsShowTheResultOfAWriteAtEveryStep(@TempDir Path directory)
             throws IOException {
-        long seed = Long.getLong("flaredb.test.seed", System.nanoTime());
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         for (int round = 0; round < 100; round++) {
             apply(grant(7));

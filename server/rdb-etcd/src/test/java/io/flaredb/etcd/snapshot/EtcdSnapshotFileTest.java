@@ -10,6 +10,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.SnapshotLease;
 import io.flaredb.etcd.proto.SnapshotPage;
+import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -38,7 +39,7 @@ class EtcdSnapshotFileTest {
 
     @Test
     void findsTheLastChangeOfEachKeyWithLittleMemory() throws IOException {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         Map<String, KeyValue> expected = new TreeMap<>();
         var history = SnapshotPage.newBuilder();

@@ -47,6 +47,7 @@ import io.flaredb.server.watch.WatchMetrics;
 import io.flaredb.server.watch.WatchResources;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.testcerts.TestCertificates;
+import io.flaredb.testlog.TestSeed;
 import io.grpc.Grpc;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
@@ -202,8 +203,7 @@ class EtcdWatchTest {
 
     @Test
     void deliversWholeRevisionsInOrderToClientsThatPause() {
-        long seed = Long.getLong("seed", System.nanoTime());
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         long start = write("start", "") + 1;
         EtcdWatchDispatcher dispatcher = dispatcher(TINY);
@@ -354,8 +354,7 @@ class EtcdWatchTest {
 
     @Test
     void watchersOfRandomRangesAndRevisionsReceiveExactlyTheirEvents() {
-        long seed = Long.getLong("seed", System.nanoTime());
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         EtcdWatchDispatcher dispatcher =
                 dispatcher(

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.testing.ThreeMembers;
 import io.flaredb.proto.pd.GetTsoRequest;
+import io.flaredb.testlog.TestSeed;
 import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -46,8 +47,7 @@ class TimestampOrderTest {
 
     @Test
     void timestampsAreUniqueAndIncreaseInRealTimeOrder(@TempDir Path directory) {
-        long seed = Long.getLong("seed", System.nanoTime());
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         Random random = new Random(seed);
         List<Fault> faults = new ArrayList<>(List.of(Fault.values()));
         Collections.shuffle(faults, random);

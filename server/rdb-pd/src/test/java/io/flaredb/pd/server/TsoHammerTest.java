@@ -3,6 +3,7 @@ package io.flaredb.pd.server;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -21,7 +22,7 @@ class TsoHammerTest {
     @Test
     @Tag("full")
     void timestampsIncreaseAcrossKillsAndClockRollback() throws Exception {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         PdProcess first = PdProcess.start(directory, 0, Duration.ZERO);
         try (TsoHammer hammer = new TsoHammer(first.port(), seed)) {
             try (first) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.rpc.time.TaskScheduler;
+import io.flaredb.testlog.TestSeed;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -31,7 +32,7 @@ class TimestampOracleRaceTest {
 
     @Test
     void timestampsAreUniqueAndBelowDurableMark() throws Exception {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         ManualClock clock = new ManualClock(NOW);
         FakeHighWaterMarkStore store = new FakeHighWaterMarkStore(0);
         List<Run> runs = new ArrayList<>();

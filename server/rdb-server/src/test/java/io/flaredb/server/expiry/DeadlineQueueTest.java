@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.fail;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
@@ -72,7 +73,7 @@ class DeadlineQueueTest {
     /** The scans deliver outdated deadlines, interleaved with changes and failed proposals. */
     @Test
     void losesNoDeadlineAndStaysWithinItsBudget() {
-        new Random().longs(2_000).forEach(DeadlineQueueTest::compareWithModel);
+        new Random(TestSeed.get()).longs(2_000).forEach(DeadlineQueueTest::compareWithModel);
     }
 
     private static void compareWithModel(long seed) {

@@ -19,6 +19,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -134,8 +135,7 @@ class ChangeHistoryTest {
 
     @Test
     void returnsEveryChangeOrReportsAGapAcrossTrimsAndReloads() {
-        long seed = Long.getLong("flaredb.test.seed", System.nanoTime());
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         random.setSeed(seed);
         retention.close(); // this thread trims
         List<HistoryEvent> model = new ArrayList<>();

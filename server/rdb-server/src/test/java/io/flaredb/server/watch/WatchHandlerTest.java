@@ -31,6 +31,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.testlog.TestSeed;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -357,8 +358,7 @@ class WatchHandlerTest {
     /** The client reconnects at random events, also in the middle of a page or an entry. */
     @Test
     void initialStateAndConcurrentChangesFormOneHistoryAcrossReconnects() {
-        long seed = System.nanoTime();
-        System.out.println("seed " + seed);
+        long seed = TestSeed.get();
         start(LIMITS);
         write(
                 node,

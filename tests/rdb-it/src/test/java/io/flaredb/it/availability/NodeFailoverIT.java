@@ -11,6 +11,7 @@ import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -34,7 +35,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 @Tag("full")
 class NodeFailoverIT {
     private static final int KILLS = Integer.getInteger("flaredb.it.nodeKills", 3);
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
     private static final int NODES = 3;
 
     /** One key in each region. */

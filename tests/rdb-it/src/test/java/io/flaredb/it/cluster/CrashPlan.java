@@ -1,6 +1,7 @@
 package io.flaredb.it.cluster;
 
 import io.flaredb.storage.FailPoint;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -9,7 +10,7 @@ import java.util.Random;
 /**
  * Randomly chooses the crash points that a run tests and the occurrence at which each one triggers.
  * {@code -Dflaredb.it.crashPoints=N} limits the number of points per group, and {@code
- * -Dflaredb.it.seed=N} reproduces a choice.
+ * -Dflaredb.seed=N} reproduces a choice.
  *
  * <p>This class is not thread-safe.
  */
@@ -19,7 +20,7 @@ final class CrashPlan {
     /** A load reaches this many appends and applies almost immediately. */
     private static final int MAX_WRITE_PATH_OCCURRENCE = 300;
 
-    private final long seed = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private final long seed = TestSeed.get();
     private final Random random = new Random(seed);
 
     long seed() {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.load.Load;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -23,7 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 class LeaderKillIT {
     private static final int ROUNDS = Integer.getInteger("flaredb.it.failovers", 2);
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
     private static final int SERVERS = 3;
     private static final int CLIENTS = 3;
     private static final int MAX_WRITES_PER_ROUND = 1_000;

@@ -16,6 +16,7 @@ import io.flaredb.it.fault.FileCorruption.Flip;
 import io.flaredb.it.process.DirectoryTree;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.SingleNodeCluster;
+import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -35,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @Tag("full")
 class CorruptionIT {
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
     private static final int ATTEMPTS_PER_FILE_KIND = Integer.getInteger("flaredb.it.flips", 1);
     private static final String NO_ERROR = "no error";
     private static final int RAW_KEYS = 500;

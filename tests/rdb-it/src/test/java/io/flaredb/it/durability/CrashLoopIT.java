@@ -12,6 +12,7 @@ import io.flaredb.it.load.Load;
 import io.flaredb.it.load.LoadReport;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.SingleNodeCluster;
+import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -35,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 class CrashLoopIT {
     private static final int KILLS = Integer.getInteger("flaredb.it.kills", 3);
     private static final int POWER_LOSSES = Integer.getInteger("flaredb.it.powerLosses", 2);
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
 
     /** Short, so that operations interrupted by a crash fail quickly. */
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(3);

@@ -7,6 +7,7 @@ import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Installation;
 import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,7 +25,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * Simulates a power loss at successive syncs during the initialization of a data directory. The
  * process must be able to start from whatever state remains.
  *
- * <p>By default the test samples the syncs, using the seed {@code flaredb.it.seed}. Set the system
+ * <p>By default the test samples the syncs, using the seed {@code flaredb.seed}. Set the system
  * property {@code flaredb.it.everySync} to test all of them.
  */
 @Tag("full")
@@ -32,7 +33,7 @@ class FirstStartCrashIT {
     private static final int MAX_SYNCS = 200;
     private static final boolean EVERY_SYNC = Boolean.getBoolean("flaredb.it.everySync");
     private static final int STRIDE = EVERY_SYNC ? 1 : 9;
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
 
     private static final int SIGKILL_EXIT_CODE = 128 + 9;
 
@@ -82,7 +83,6 @@ class FirstStartCrashIT {
     }
 
     private void assertRecovers(PowerLoss loss, Command command) throws IOException {
-        System.out.println("seed " + SEED);
         Random random = new Random(SEED);
         int firstSync = 1 + random.nextInt(STRIDE);
         int sync = firstSync;

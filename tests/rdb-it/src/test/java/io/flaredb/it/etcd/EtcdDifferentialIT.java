@@ -32,6 +32,7 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Node;
+import io.flaredb.testlog.TestSeed;
 import io.grpc.CallOptions;
 import io.grpc.MethodDescriptor;
 import io.grpc.StatusRuntimeException;
@@ -57,7 +58,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @SuppressWarnings("NullAway.Init")
 class EtcdDifferentialIT {
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
     private static final int REQUESTS = Integer.getInteger("flaredb.it.etcdRequests", 800);
     private static final int MAX_WATCHES = 4;
 
@@ -83,7 +84,6 @@ class EtcdDifferentialIT {
     @Test
     @SuppressWarnings("SystemOut")
     void respondsLikeEtcd(@TempDir Path directory) throws Exception {
-        System.out.println("etcd differential: seed=" + SEED);
         try (EtcdEndpoint reference = EtcdEndpoint.etcd(directory);
                 EtcdEndpoint tested = EtcdEndpoint.flaredb(directory)) {
             String version = reference.awaitVersion();
@@ -109,7 +109,6 @@ class EtcdDifferentialIT {
     @Tag("ci")
     @SuppressWarnings("SystemOut")
     void threeNodesRespondLikeEtcdThroughRestarts(@TempDir Path directory) throws Exception {
-        System.out.println("etcd differential: seed=" + SEED);
         try (ReferenceCluster reference = new ReferenceCluster(directory);
                 EtcdCluster tested = new EtcdCluster(directory)) {
             requests.omitRevisionsInTransactions();

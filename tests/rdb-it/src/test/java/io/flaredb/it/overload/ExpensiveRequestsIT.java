@@ -29,6 +29,7 @@ import io.flaredb.it.process.Node;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.testlog.TestSeed;
 import io.grpc.protobuf.ProtoServiceDescriptorSupplier;
 import java.io.IOException;
 import java.net.http.HttpClient;
@@ -55,14 +56,14 @@ import org.junit.jupiter.api.parallel.Isolated;
  * Fills nodes with several times their heap, and sends every data method with generated options, in
  * bursts. The nodes must stay alive, serve another user while the calls are open, and restart.
  *
- * <p>Replay a run with {@code -Dflaredb.it.seed=N}. {@code -Dflaredb.it.methods=REGEX} selects
+ * <p>Replay a run with {@code -Dflaredb.seed=N}. {@code -Dflaredb.it.methods=REGEX} selects
  * methods, and {@code -Dflaredb.it.passes=N} multiplies the number of bursts.
  */
 @Tag("full")
 @Isolated
 @Timeout(value = 1, unit = TimeUnit.HOURS)
 class ExpensiveRequestsIT {
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private static final long SEED = TestSeed.get();
     private static final Pattern SELECTED =
             Pattern.compile(System.getProperty("flaredb.it.methods", ""));
     private static final int PASSES = Integer.getInteger("flaredb.it.passes", 1);
@@ -88,7 +89,6 @@ class ExpensiveRequestsIT {
     }
 
     private void run(int nodes) throws Exception {
-        System.out.println("seed " + SEED);
         try (SecuredCluster cluster = new SecuredCluster(directory, nodes)) {
             cluster.init("app", "other");
             try {

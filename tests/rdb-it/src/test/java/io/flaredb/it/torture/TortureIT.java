@@ -8,6 +8,7 @@ import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
 import io.flaredb.it.torture.nemesis.FaultType;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -26,7 +27,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 @Isolated("the faults must not be confused with CPU starvation")
 @Tag("full")
 class TortureIT {
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.currentTimeMillis());
+    private static final long SEED = TestSeed.get();
 
     /** Allows for the start, a slow recovery and the checks on a busy machine. */
     private static final Duration DEADLINE = Duration.ofMinutes(15);

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.session;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.testlog.TestSeed;
 import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -159,7 +160,7 @@ class SessionPoolTest {
 
     @Test
     void issuesUniqueIdsAndValidLowestInFlightConcurrently() throws Exception {
-        long seed = System.nanoTime();
+        long seed = TestSeed.get();
         Queue<String> violations = new ConcurrentLinkedQueue<>();
         Set<RequestTicket> issued = ConcurrentHashMap.newKeySet();
         List<Thread> writers = new ArrayList<>();

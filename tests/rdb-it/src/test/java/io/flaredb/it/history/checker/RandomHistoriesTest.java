@@ -7,6 +7,7 @@ import io.flaredb.it.history.checker.CheckReport.Verdict;
 import io.flaredb.it.history.model.CasRegister;
 import io.flaredb.it.history.model.Model;
 import io.flaredb.it.history.model.RawRegister;
+import io.flaredb.testlog.TestSeed;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
@@ -19,14 +20,14 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Runs the checker on random valid histories, and on the same histories with one response changed.
- * Replay a failure with {@code -Dflaredb.it.seed=} and the printed seed.
+ * Replay a failure with {@code -Dflaredb.seed=} and the printed seed.
  */
 class RandomHistoriesTest {
     private static final int TINY_HISTORIES = 1_500;
     private static final int LONG_HISTORIES = 40;
     private static final long HIGHEST_VERSION = 6; // small, so that changed versions collide
 
-    private final long seed = Long.getLong("flaredb.it.seed", System.nanoTime());
+    private final long seed = TestSeed.get();
     private final Random random = new Random(seed);
 
     /**
@@ -81,7 +82,6 @@ class RandomHistoriesTest {
     }
 
     private <M, S, I, O> void agreesWithBruteForce(Kind<M, S, I, O> kind) {
-        System.out.println("seed " + seed);
         Map<Verdict, Integer> counts = new EnumMap<>(Verdict.class);
         for (int i = 0; i < TINY_HISTORIES; i++) {
             List<Operation<I, O>> valid =
@@ -140,7 +140,6 @@ class RandomHistoriesTest {
     }
 
     private void acceptsLongValidHistories(Kind<?, ?, ?, ?> kind) {
-        System.out.println("seed " + seed);
         for (int i = 0; i < LONG_HISTORIES; i++) {
             assertLinearizable(kind, i % 2 == 0 ? 2 : 10, 8, 400);
         }
@@ -149,7 +148,6 @@ class RandomHistoriesTest {
     /** With many unknown outcomes the search must backtrack often. */
     @Test
     void acceptsValidHistoriesWithManyUnknownOutcomes() {
-        System.out.println("seed " + seed);
         for (int i = 0; i < TINY_HISTORIES; i++) {
             Kind<?, ?, ?, ?> kind = i % 2 == 0 ? versioned() : raw();
             assertLinearizable(kind, 20 + i % 30, 5, 30);

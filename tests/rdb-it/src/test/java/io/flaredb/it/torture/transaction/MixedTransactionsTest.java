@@ -20,6 +20,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -35,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the transaction workloads against three stores in this process. */
 class MixedTransactionsTest {
-    private static final long SEED = Long.getLong("flaredb.it.seed", System.currentTimeMillis());
+    private static final long SEED = TestSeed.get();
     private static final int ROUNDS = Integer.getInteger("flaredb.it.rounds", 1);
     private static final int STORES = 3;
     private static final int REGIONS = 3;

@@ -1,0 +1,116 @@
+package io.flaredb.cluster;
+
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.pd.server.PlacementDriverServer;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreServer;
+import io.flaredb.storage.StorageOptions;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+
+/** A real placement driver and a real store in this process, reached over gRPC. */
+public final class LocalCluster implements AutoCloseable {
+    /**
+     * The default options, except for a small row cache: allocating 64 MiB takes longer than most
+     * tests.
+     */
+    public static final StoreOptions DEFAULTS =
+            StoreOptions.defaults().withStorage(new StorageOptions(128 << 20, 1 << 20, 32 << 20));
+
+    /** A timeout that a busy machine does not reach. */
+    public static final FlareDbOptions CLIENT_OPTIONS =
+            FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
+
+    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
+
+    private final Path dataDir;
+    private final StoreOptions options;
+    private PlacementDriverServer placement;
+    private StoreServer store;
+
+    private LocalCluster(Path dataDir, StoreOptions options) {
+        this.dataDir = dataDir;
+        this.options = options;
+        this.placement = startPlacement(ANY_PORT);
+        this.store = startStore(ANY_PORT);
+    }
+
+    /** Starts both servers on free ports, with the directory layout of {@code flaredb dev}. */
+    public static LocalCluster start(Path dataDir) {
+        return start(dataDir, DEFAULTS);
+    }
+
+    public static LocalCluster start(Path dataDir, StoreOptions options) {
+        return new LocalCluster(dataDir, options);
+    }
+
+    /** Merges all regions into the first. */
+    public static void mergeAll(FlareDb db) {
+        List<RegionInfo> regions = db.cluster().regions();
+        regions.stream()
+                .skip(1)
+                .forEach(each -> db.cluster().mergeRegions(each.id(), regions.getFirst().id()));
+    }
+
+    private PlacementDriverServer startPlacement(HostAndPort address) {
+        return PlacementDriverServer.start(
+                address, dataDir.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {});
+    }
+
+    /** Starts a further store, which the caller closes. */
+    public StoreServer addStore() {
+        return startStore("second-store", ANY_PORT);
+    }
+
+    private StoreServer startStore(HostAndPort address) {
+        return startStore("store", address);
+    }
+
+    private StoreServer startStore(String directory, HostAndPort address) {
+        return StoreServer.start(
+                dataDir.resolve(directory),
+                address,
+                List.of(placement.address()),
+                options,
+                failure -> {
+                    throw new AssertionError(failure);
+                });
+    }
+
+    public StoreServer store() {
+        return store;
+    }
+
+    public String placementAddress() {
+        return placement.address().toString();
+    }
+
+    public String storeAddress() {
+        return store.address().toString();
+    }
+
+    public void stopPlacement() {
+        placement.close();
+    }
+
+    /** Stops both and starts them again at the same addresses. */
+    public void restart(Runnable whileDown) {
+        HostAndPort placementAddress = placement.address();
+        HostAndPort storeAddress = store.address();
+        close();
+        whileDown.run();
+        placement = startPlacement(placementAddress);
+        store = startStore(storeAddress);
+    }
+
+    @Override
+    public void close() {
+        store.close();
+        placement.close();
+    }
+}

@@ -1,0 +1,430 @@
+package io.flaredb.cluster.contract;
+
+import static io.flaredb.bytes.Bytes.utf8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.operation.AsyncCasClient;
+import io.flaredb.client.internal.operation.AsyncLeaseClient;
+import io.flaredb.client.internal.recipe.RecipeClient;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.recipe.DistributedLock;
+import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.recipe.Registration;
+import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchListener;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.cluster.LocalCluster;
+import io.flaredb.net.flow.Timer;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreOptions;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs the recipe contract over gRPC, and tests the failures that need separate clients. */
+@SuppressWarnings("NullAway.Init")
+class RemoteRecipeTest extends RecipeContract {
+    private final List<FlareDb> others = new ArrayList<>();
+    private LocalCluster cluster;
+
+    @Override
+    FlareDb open(Path dataDir, FlareDbOptions options) {
+        cluster = LocalCluster.start(dataDir);
+        return FlareDb.connect(cluster.placementAddress(), options);
+    }
+
+    @Override
+    FlareDb otherClient() {
+        others.add(FlareDb.connect(cluster.placementAddress(), LocalCluster.CLIENT_OPTIONS));
+        return others.getLast();
+    }
+
+    @AfterEach
+    void closeOtherClients() {
+        others.forEach(FlareDb::close);
+        others.clear();
+    }
+
+    @Override
+    void stopServers() {
+        cluster.close();
+    }
+
+    @Test
+    void grantsTheLockInOrderOfArrival() throws Exception {
+        Bytes name = utf8("ordered");
+        HeldLock held = lock(db, name).acquire();
+        List<CompletableFuture<HeldLock>> waiters = new ArrayList<>();
+        for (int i = 0; i < 4; i++) {
+            // A new client has no view, so its ticket comes from a linearizable read.
+            waiters.add(enqueue(otherClient(), name));
+        }
+        for (CompletableFuture<HeldLock> waiter : waiters) {
+            held.close();
+            assertThat(lock(db, name).tryAcquire(Duration.ZERO)).as("barging").isEmpty();
+            held = result(waiter);
+        }
+        held.close();
+        assertThat(keysOf(name)).isEmpty();
+    }
+
+    /** The holder stops renewing, as a paused process does, and then uses its old guard. */
+    @Test
+    void fencesAHolderWhoseLeaseHasExpired() throws Exception {
+        Bytes name = utf8("paused");
+        FlareDb paused = otherClient();
+        HeldLock former = paused.recipes().lock(name, Duration.ofSeconds(1)).acquire();
+
+        paused.close();
+
+        try (HeldLock next = lock(db, name).acquire()) {
+            assertThat(former.isHeld()).isFalse();
+            result(lossOf(former));
+            assertThat(next.token()).isGreaterThan(former.token());
+            assertThat(guardedWrite(former)).isInstanceOf(CasBatchResult.Conflict.class);
+            assertThat(guardedWrite(next)).isInstanceOf(CasBatchResult.Swapped.class);
+        }
+    }
+
+    /**
+     * The slow contender learns that it has the lock only after the others have tried to get it.
+     */
+    @Test
+    void fastContendersCannotStarveASlowOne() throws Exception {
+        Bytes name = utf8("fair");
+        CompletableFuture<Void> gate = new CompletableFuture<>();
+        AtomicInteger acquisitions = new AtomicInteger();
+        AtomicBoolean stop = new AtomicBoolean();
+        FlareDb client = otherClient();
+        try (Timer timer = new Timer("slow-contender");
+                ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            RecipeClient slow =
+                    recipes(client, new GatedWatches(client.watches().async(), gate), timer);
+            HeldLock first = lock(db, name).acquire();
+            CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
+            awaitTrue(() -> keysOf(name).size() == 2);
+            List<Future<?>> fast = new ArrayList<>();
+            for (int i = 0; i < 3; i++) {
+                DistributedLock lock = lock(otherClient(), name);
+                fast.add(
+                        threads.submit(() -> {
+                            while (!stop.get()) {
+                                try (HeldLock ignored = lock.acquire()) {
+                                    acquisitions.incrementAndGet();
+                                }
+                            }
+                            return null;
+                        }));
+            }
+            try {
+                awaitTrue(() -> keysOf(name).size() == 5);
+                first.close();
+                Optional<HeldLock> barger = lock(db, name).tryAcquire(Duration.ofMillis(200));
+                barger.ifPresent(HeldLock::close);
+                assertThat(barger).isEmpty();
+                assertThat(acquisitions).hasValue(0);
+            } finally {
+                stop.set(true);
+                gate.complete(null);
+                result(waiter).close();
+            }
+            for (Future<?> contender : fast) {
+                result(contender);
+            }
+            slow.close();
+        }
+    }
+
+    @Test
+    void ignoresADelayedHandoffToALeaseThatHasEnded() throws Exception {
+        Bytes name = utf8("delayed");
+        CompletableFuture<Void> gate = new CompletableFuture<>();
+        FlareDb client = otherClient();
+        try (Timer timer = new Timer("delayed-contender")) {
+            GatedWatches watches = new GatedWatches(client.watches().async(), gate);
+            RecipeClient slow = recipes(client, watches, timer);
+            db.cas().put(name, utf8("first holder"));
+            CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
+            long secondToken;
+            try {
+                awaitTrue(() -> {
+                    db.cas().put(name, utf8("first holder")); // until an event reaches the gate
+                    return keysOf(name).size() == 2 && gate.getNumberOfDependents() > 0;
+                });
+                VersionedValue queued = db.cas().get(keysOf(name).get(1)).orElseThrow();
+                LeaseId lease = queued.lease().orElseThrow();
+                db.cas().put(name, queued.value(), Expiry.lease(lease)); // a handoff
+                secondToken = db.cas().put(name, utf8("second holder"), Expiry.none());
+                client.leases().revoke(lease);
+                awaitTrue(() -> keysOf(name).size() == 2);
+                // The waiter then has the response to its write before it sees the old handoff.
+                result(client.cas().async().put(utf8("barrier"), Bytes.EMPTY));
+            } finally {
+                gate.complete(null);
+            }
+
+            db.cas().delete(name, secondToken);
+
+            try (HeldLock held = result(waiter)) {
+                assertThat(held.token()).isGreaterThan(secondToken);
+            }
+            slow.close();
+        }
+    }
+
+    @Test
+    void deadWaiterDelaysTheQueueUntilItsLeaseEnds() throws Exception {
+        Bytes name = utf8("dead");
+        HeldLock held = lock(db, name).acquire();
+        LeaseId dead = db.leases().grantUnmanaged(LONG_TTL);
+        Bytes waiterKey = utf8("dead\0waiter/0000000000000001-" + dead);
+        db.cas().put(waiterKey, utf8("dead"), Expiry.lease(dead));
+        CompletableFuture<HeldLock> waiter = enqueue(otherClient(), name);
+
+        held.close();
+        assertThat(waiter).isNotDone();
+        db.leases().revoke(dead);
+
+        result(waiter).close();
+        assertThat(keysOf(name)).isEmpty();
+    }
+
+    /** A request to every region for each lost lock would overload a cluster that is recovering. */
+    @Test
+    void releasesTheLeaseOfARecipeOnlyInTheRegionOfItsKeys(@TempDir Path directory)
+            throws Exception {
+        var meters = new SimpleMeterRegistry();
+        List<Bytes> splits = IntStream.range(10, 30).mapToObj(i -> utf8("k" + i)).toList();
+        StoreOptions options =
+                LocalCluster.DEFAULTS
+                        .withInitialRegions(new InitialRegions(1, splits))
+                        .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
+        try (LocalCluster split = LocalCluster.start(directory, options)) {
+            try (FlareDb client =
+                    FlareDb.connect(split.placementAddress(), LocalCluster.CLIENT_OPTIONS)) {
+                assertThat(client.cas().count(KeyRange.ALL)).isZero(); // waits for all leaders
+                client.recipes().register(utf8("service"), Bytes.EMPTY, LONG_TTL).close();
+                assertThat(client.cas().get(utf8("service"))).isEmpty();
+                lock(client, utf8("job"))
+                        .acquire()
+                        .close(); // closing the client revokes the idle lease
+            }
+            assertThat(
+                            meters.get("flaredb.request.duration")
+                                    .tags("operation", "LeaseRelease", "result", "ok")
+                                    .timer()
+                                    .count())
+                    .isBetween(1L, splits.size() / 2L);
+        }
+    }
+
+    @Test
+    void closingAClientFailsItsWaitersAndRemovesTheirKeys() throws Exception {
+        Bytes name = utf8("closed");
+        FlareDb client = otherClient();
+        try (HeldLock ignored = lock(db, name).acquire()) {
+            CompletableFuture<HeldLock> waiter = enqueue(client, name);
+
+            client.close();
+
+            assertThatThrownBy(() -> result(waiter))
+                    .hasCauseInstanceOf(RequestRejectedException.class);
+            awaitTrue(() -> keysOf(name).size() == 1);
+            assertThatThrownBy(() -> lock(client, name).acquire())
+                    .hasMessage("this client is closed");
+        }
+    }
+
+    @Test
+    void holderWaiterAndCacheSurviveARestart() throws Exception {
+        Bytes name = utf8("restart");
+        HeldLock held = lock(db, name).acquire();
+        CompletableFuture<HeldLock> waiter = enqueue(otherClient(), name);
+        try (PrefixCache cache = db.recipes().cache(utf8("settings/"));
+                FlareDb impatient =
+                        FlareDb.connect(
+                                cluster.placementAddress(),
+                                LocalCluster.CLIENT_OPTIONS.withTimeout(Duration.ofMillis(100)))) {
+            cluster.restart(() -> {
+                awaitTrue(() -> !cache.isCurrent());
+                assertThatThrownBy(() -> lock(impatient, name).tryAcquire(Duration.ZERO))
+                        .isInstanceOf(UnavailableException.class);
+            });
+
+            db.cas().put(utf8("settings/a"), utf8("1"));
+            awaitTrue(() -> cache.isCurrent() && cache.get(utf8("settings/a")).isPresent());
+        }
+        assertThat(held.isHeld()).isTrue();
+        held.close();
+        result(waiter).close();
+    }
+
+    @Test
+    void registrationKeepsItsKeyThroughAnOutageThatIsLongerThanItsTtl() {
+        Bytes key = utf8("instances/outage");
+        try (Registration registration =
+                otherClient().recipes().register(key, utf8("a"), Duration.ofSeconds(4))) {
+            VersionedValue written = db.cas().get(key).orElseThrow();
+
+            cluster.restart(() -> awaitTrue(() -> !registration.isRegistered()));
+
+            awaitTrue(registration::isRegistered);
+            assertThat(db.cas().get(key)).contains(written);
+        }
+    }
+
+    @Test
+    void holderWithAStalledWatchNoticesThatItsLockWasBroken() throws Exception {
+        Bytes name = utf8("stalled");
+        try (Timer timer = new Timer("stalled-holder")) {
+            RecipeClient stalled = recipes(db, new SilentWatches(), timer);
+            HeldLock held = stalled.lock(name, Duration.ofSeconds(2)).acquire();
+
+            db.cas().delete(name, held.token());
+
+            result(lossOf(held));
+            stalled.close();
+        }
+    }
+
+    @Test
+    void holderThatCannotReadItsLockGivesItUp() throws Exception {
+        Bytes name = utf8("unconfirmed");
+        FlareDb reader = otherClient();
+        try (Timer timer = new Timer("unconfirmed-holder")) {
+            AsyncWatches watches = reader.watches().async();
+            RecipeClient recipes =
+                    new RecipeClient(
+                            (AsyncCasClient) reader.cas().async(),
+                            (AsyncLeaseClient) db.leases().async(),
+                            watches,
+                            watches,
+                            timer,
+                            LocalCluster.CLIENT_OPTIONS);
+            HeldLock held = recipes.lock(name, Duration.ofSeconds(1)).acquire();
+
+            reader.close(); // the lease can still be renewed
+
+            result(lossOf(held));
+            lock(db, name).acquire().close();
+            recipes.close();
+        }
+    }
+
+    @Test
+    void handoffInALongQueueNotifiesFewClients() throws Exception {
+        int count = 150;
+        Bytes name = utf8("long-queue");
+        AtomicInteger events = new AtomicInteger();
+        ClientMetrics metrics =
+                new ClientMetrics() {
+                    @Override
+                    public void watchEventDelivered(boolean resync) {
+                        events.incrementAndGet();
+                    }
+                };
+        List<RecipeClient> clients = new ArrayList<>();
+        try (Timer timer = new Timer("long-queue");
+                FlareDb shared =
+                        FlareDb.connect(
+                                cluster.placementAddress(),
+                                LocalCluster.CLIENT_OPTIONS.withMetrics(metrics))) {
+            HeldLock held = lock(db, name).acquire();
+            List<CompletableFuture<HeldLock>> waiters = new ArrayList<>();
+            for (int i = 0; i < count; i++) {
+                clients.add(recipes(shared, shared.watches().async(), timer));
+                waiters.add(clients.getLast().async().lock(name, LONG_TTL).acquire());
+                awaitTrue(() -> keysOf(name).size() == waiters.size() + 1);
+            }
+            List<CompletableFuture<HeldLock>> leaving = waiters.subList(40, 50);
+            leaving.forEach(waiter -> waiter.cancel(false));
+            leaving.clear();
+
+            for (CompletableFuture<HeldLock> waiter : waiters) {
+                held.close();
+                held = result(waiter);
+            }
+            held.close();
+
+            assertThat(events.get() / count).as("events per acquisition").isLessThan(60);
+            clients.forEach(RecipeClient::close);
+        }
+    }
+
+    /** Neither establishes nor fails a watch. */
+    private static final class SilentWatches implements AsyncWatches {
+        @Override
+        public CompletableFuture<Watch> watch(
+                KeyRange range, WatchOptions options, WatchListener listener) {
+            return new CompletableFuture<>();
+        }
+
+        @Override
+        public CompletableFuture<Watch> watch(
+                Bytes key, WatchOptions options, WatchListener listener) {
+            return new CompletableFuture<>();
+        }
+    }
+
+    private static RecipeClient recipes(FlareDb client, AsyncWatches watches, Timer timer) {
+        return new RecipeClient(
+                (AsyncCasClient) client.cas().async(),
+                (AsyncLeaseClient) client.leases().async(),
+                watches,
+                watches,
+                timer,
+                LocalCluster.CLIENT_OPTIONS);
+    }
+
+    /** Holds back the first write, and therefore all later events, until a future completes. */
+    private record GatedWatches(AsyncWatches watches, CompletableFuture<Void> gate)
+            implements AsyncWatches {
+        @Override
+        public CompletableFuture<Watch> watch(
+                KeyRange range, WatchOptions options, WatchListener listener) {
+            return watches.watch(
+                    range,
+                    options,
+                    event -> {
+                        if (event instanceof WatchEvent.Put put && !put.initial()) {
+                            gate.join();
+                        }
+                        listener.onEvent(event);
+                    });
+        }
+
+        @Override
+        public CompletableFuture<Watch> watch(
+                Bytes key, WatchOptions options, WatchListener listener) {
+            return watch(new KeyRange(key, key.next()), options, listener);
+        }
+    }
+}
