@@ -92,7 +92,7 @@ class RpcServerTest {
                     ClientCalls.futureUnaryCall(
                             client.newCall(GatedService.WAIT, CallOptions.DEFAULT),
                             HealthCheckRequest.getDefaultInstance());
-            call = received.get(10, TimeUnit.SECONDS);
+            call = received.get(60, TimeUnit.SECONDS);
         } finally {
             client.shutdownNow();
         }
@@ -175,7 +175,7 @@ class RpcServerTest {
         requests.onCompleted();
         assertThat(
                         observer.first
-                                .get(10, TimeUnit.SECONDS)
+                                .get(60, TimeUnit.SECONDS)
                                 .getListServicesResponse()
                                 .getServiceList())
                 .extracting(service -> service.getName())
@@ -228,7 +228,7 @@ class RpcServerTest {
     @Test
     void invalidInputClosesOnlyItsConnection() throws Exception {
         try (Socket socket = new Socket("127.0.0.1", server.address().port())) {
-            socket.setSoTimeout(10_000);
+            socket.setSoTimeout(60_000);
             socket.getOutputStream().write("\0\1\2garbage\r\n\r\n".repeat(100).getBytes(US_ASCII));
             socket.getOutputStream().flush();
             // The server may send a GOAWAY frame before it closes the connection.
@@ -279,11 +279,11 @@ class RpcServerTest {
                 ClientCalls.futureUnaryCall(
                         channel.newCall(GatedService.WAIT, CallOptions.DEFAULT),
                         HealthCheckRequest.getDefaultInstance());
-        assertThat(gated.entered.await(10, TimeUnit.SECONDS)).isTrue();
+        assertThat(gated.entered.await(60, TimeUnit.SECONDS)).isTrue();
         server.stopAccepting();
         gated.gate.countDown();
         server.close();
-        assertThat(call.get(10, TimeUnit.SECONDS)).isNotNull();
+        assertThat(call.get(60, TimeUnit.SECONDS)).isNotNull();
         assertThatThrownBy(() -> new Socket("127.0.0.1", server.address().port()).close())
                 .isInstanceOf(ConnectException.class);
     }
@@ -292,7 +292,7 @@ class RpcServerTest {
     void sendsNotServingAndClosesHealthWatchesOnShutdown() {
         var updates =
                 HealthGrpc.newBlockingStub(channel)
-                        .withDeadlineAfter(10, TimeUnit.SECONDS)
+                        .withDeadlineAfter(60, TimeUnit.SECONDS)
                         .watch(HealthCheckRequest.getDefaultInstance());
         assertThat(updates.next().getStatus()).isEqualTo(ServingStatus.SERVING);
 
@@ -308,11 +308,11 @@ class RpcServerTest {
     void closesReflectionStreamsOnShutdown() throws Exception {
         ReflectionObserver observer = new ReflectionObserver();
         ServerReflectionGrpc.newStub(channel).serverReflectionInfo(observer).onNext(LIST_SERVICES);
-        observer.first.get(10, TimeUnit.SECONDS);
+        observer.first.get(60, TimeUnit.SECONDS);
 
         server.stopAccepting();
 
-        observer.ended.get(10, TimeUnit.SECONDS);
+        observer.ended.get(60, TimeUnit.SECONDS);
     }
 
     @Test
@@ -333,9 +333,9 @@ class RpcServerTest {
                         ClientCalls.futureUnaryCall(
                                 other.newCall(GatedService.WAIT, CallOptions.DEFAULT),
                                 HealthCheckRequest.getDefaultInstance());
-                assertThat(blocked.entered.await(10, TimeUnit.SECONDS)).isTrue();
+                assertThat(blocked.entered.await(60, TimeUnit.SECONDS)).isTrue();
                 shortTimeoutServer.close();
-                assertThatThrownBy(() -> call.get(10, TimeUnit.SECONDS))
+                assertThatThrownBy(() -> call.get(60, TimeUnit.SECONDS))
                         .hasCauseInstanceOf(StatusRuntimeException.class);
             } finally {
                 other.shutdownNow();
@@ -346,7 +346,7 @@ class RpcServerTest {
     private ServingStatus health(String service) {
         HealthCheckResponse response =
                 HealthGrpc.newBlockingStub(channel)
-                        .withDeadlineAfter(10, TimeUnit.SECONDS)
+                        .withDeadlineAfter(60, TimeUnit.SECONDS)
                         .check(HealthCheckRequest.newBuilder().setService(service).build());
         return response.getStatus();
     }

@@ -49,6 +49,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.LoggerFactory;
 
@@ -110,7 +111,8 @@ public final class JRaftHost implements RaftHost {
             RaftOptions options,
             StoreAddresses addresses,
             ChannelCredentials credentials,
-            Consumer<Throwable> onFatal) {
+            Consumer<Throwable> onFatal,
+            LongSupplier voteClock) {
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
@@ -121,7 +123,7 @@ public final class JRaftHost implements RaftHost {
                         options.role(),
                         JRaftExecutors.of(options.role())::execute);
         this.snapshotSender = new SnapshotSender(options, engine.replicas(), this::find, onFatal);
-        this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout());
+        this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout(), voteClock);
         this.service = new RaftService(snapshotSender, voteGuard);
         service.reportLowDiskSpace(engine.replicas().diskSpace()::isLow);
         this.evictor = new LeaderEvictor(addresses);
@@ -164,8 +166,19 @@ public final class JRaftHost implements RaftHost {
             StoreAddresses addresses,
             ChannelCredentials credentials,
             Consumer<Throwable> onFatal) {
+        return open(engine, options, addresses, credentials, onFatal, System::nanoTime);
+    }
+
+    /** Creates a host whose {@link LeaseVoteGuard} reads the given clock, in nanoseconds. */
+    public static JRaftHost open(
+            StorageEngine engine,
+            RaftOptions options,
+            StoreAddresses addresses,
+            ChannelCredentials credentials,
+            Consumer<Throwable> onFatal,
+            LongSupplier voteClock) {
         JRaftExecutors.addFatalErrorHandler(onFatal);
-        return new JRaftHost(engine, options, addresses, credentials, onFatal);
+        return new JRaftHost(engine, options, addresses, credentials, onFatal, voteClock);
     }
 
     /**

@@ -3,6 +3,7 @@ package io.flaredb.raft.transport;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongSupplier;
 
 /**
  * Protects leader leases by keeping this store out of elections while a lease may be valid.
@@ -17,20 +18,23 @@ import java.util.concurrent.ConcurrentHashMap;
  */
 public final class LeaseVoteGuard {
     private final long timeoutNanos;
-    private final long startNanos = System.nanoTime();
-    // Values are System.nanoTime() readings.
+    private final LongSupplier nanoClock;
+    private final long startNanos;
+    // Values are readings of the clock.
     private final Map<String, Long> lastContactNanos = new ConcurrentHashMap<>();
     // Values are the terms of the elections that TimeoutNow requests triggered.
     private final Map<String, Long> transferTerms = new ConcurrentHashMap<>();
 
     /** Creates a guard for groups that all use the given election timeout. */
-    public LeaseVoteGuard(Duration electionTimeout) {
+    public LeaseVoteGuard(Duration electionTimeout, LongSupplier nanoClock) {
         this.timeoutNanos = electionTimeout.toNanos();
+        this.nanoClock = nanoClock;
+        this.startNanos = nanoClock.getAsLong();
     }
 
     /** Records a message from the group's leader. Must be called before the response is sent. */
     void recordLeaderContact(String group) {
-        lastContactNanos.put(group, System.nanoTime());
+        lastContactNanos.put(group, nanoClock.getAsLong());
     }
 
     /** Records a TimeoutNow request from the leader of the given term. */
@@ -55,6 +59,7 @@ public final class LeaseVoteGuard {
      * as contact, because the previous process may have responded to a leader.
      */
     boolean hasActiveLeader(String group) {
-        return System.nanoTime() - lastContactNanos.getOrDefault(group, startNanos) < timeoutNanos;
+        return nanoClock.getAsLong() - lastContactNanos.getOrDefault(group, startNanos)
+                < timeoutNanos;
     }
 }

@@ -11,6 +11,7 @@ import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.util.List;
@@ -183,7 +184,9 @@ class SingleReplicaTest {
     @Test
     void completesEveryProposalDuringConcurrentClose() throws InterruptedException {
         for (int i = 0; i < 30; i++) {
-            JRaftGroup<Long> group = cluster.leader();
+            JRaftGroup<Long> group =
+                    cluster.store(1).start(new RegionId(2 + i), 1, TestCluster.members(1));
+            TestCluster.eventually().until(() -> group.state().role() == GroupState.Role.LEADER);
             Queue<CompletableFuture<Long>> outcomes = new ConcurrentLinkedQueue<>();
             Runnable proposing =
                     () -> {
@@ -193,14 +196,13 @@ class SingleReplicaTest {
                     };
             List<Thread> threads = List.of(new Thread(proposing), new Thread(proposing));
             threads.forEach(Thread::start);
-            restart();
+            TestCluster.eventually().until(() -> !outcomes.isEmpty());
+            group.close();
             for (Thread thread : threads) {
                 thread.join();
             }
-            assertThat(outcomes)
-                    .allSatisfy(outcome ->
-                            assertThat(outcome.handle((index, failure) -> true))
-                                    .succeedsWithin(TestCluster.DEADLINE));
+            TestCluster.eventually()
+                    .until(() -> outcomes.stream().allMatch(CompletableFuture::isDone));
         }
     }
 

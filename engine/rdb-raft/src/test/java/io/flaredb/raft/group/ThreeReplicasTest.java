@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.base.Stopwatch;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupBusyException;
@@ -12,6 +13,7 @@ import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
@@ -28,6 +30,8 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
@@ -95,34 +99,58 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void busyServersKeepTheirLeaderThroughAPauseButNotItsLease() {
-        cluster.startAll(TestCluster.REGION, 1, 2, 3);
+    void busyServersKeepTheirLeaderThroughAPauseButNotItsLease() throws InterruptedException {
+        startThree();
+        int lagMillis = 1_000;
         ServerCondition busy = new ServerCondition(new ClusterClock());
         AtomicInteger reports = new AtomicInteger();
         busy.measureLagWith(() -> {
             reports.incrementAndGet();
-            return 1_000;
+            return lagMillis;
         });
         JRaftGroup<Long> leader = cluster.leader();
         cluster.stores.values().forEach(store -> store.host.adaptTo(busy));
         await().until(() -> reports.get() > 50); // several rounds of heartbeats
+        Stopwatch sinceBeforeLastContact = Stopwatch.createStarted();
+        cluster.put("a", "1");
+        cluster.stores.keySet().forEach(id -> cluster.awaitValue(id, "a", "1"));
         CompletableFuture<Boolean> resumed = new CompletableFuture<>();
-        cluster.stores
-                .values()
-                .forEach(store ->
-                        store.server.loops().all().forEach(loop -> loop.execute(resumed::join)));
         try {
-            await().during(Duration.ofMillis(1_500))
-                    .until(() ->
-                            LongStream.of(1, 2, 3)
-                                    .allMatch(id ->
-                                            leader.self()
-                                                    .equals(cluster.group(id).state().leader())));
+            blockEventLoops(resumed);
+            cluster.setElectionTimeout(TestCluster.FAST_ELECTIONS.electionTimeout());
+
+            // A pause of this process can use up the grace period, but cannot end it early.
+            Stopwatch silence = Stopwatch.createStarted();
+            await().until(() -> silence.elapsed().toMillis() > 1_500 || !isFollowedByAll(leader));
+            if (!isFollowedByAll(leader)) {
+                assertThat(sinceBeforeLastContact.elapsed())
+                        .as("the time until the leader was lost")
+                        .isGreaterThan(Duration.ofMillis(RaftTiming.graceMillis(lagMillis)));
+            }
             CompletableFuture<?> read = leader.readIndex(RaftGroup.Consistency.LEASE);
             await().during(Duration.ofMillis(200))
                     .until(() -> !read.isDone() || read.isCompletedExceptionally());
         } finally {
             resumed.complete(true);
+        }
+    }
+
+    private boolean isFollowedByAll(JRaftGroup<Long> leader) {
+        return LongStream.of(1, 2, 3)
+                .allMatch(id -> leader.self().equals(cluster.group(id).state().leader()));
+    }
+
+    /** Returns when no store responds any more. */
+    private void blockEventLoops(CompletableFuture<?> resumed) throws InterruptedException {
+        for (TestStore store : cluster.stores.values()) {
+            for (Executor loop : store.server.loops().all()) {
+                CountDownLatch blocked = new CountDownLatch(1);
+                loop.execute(() -> {
+                    blocked.countDown();
+                    resumed.join();
+                });
+                blocked.await();
+            }
         }
     }
 

@@ -12,6 +12,7 @@ import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
 import java.nio.file.Path;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -27,7 +28,11 @@ class VoteRequestTest {
         cluster = new TestCluster(dir, 1_000_000);
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
         cluster.pinLeader();
+        // Only the contact for this write is recent, however long the test takes.
+        long later = System.nanoTime() + TimeUnit.HOURS.toNanos(1);
+        cluster.stores.values().forEach(store -> store.voteClock = () -> later);
         cluster.put("a", "1");
+        cluster.stores.keySet().forEach(id -> cluster.awaitValue(id, "a", "1"));
     }
 
     @AfterEach

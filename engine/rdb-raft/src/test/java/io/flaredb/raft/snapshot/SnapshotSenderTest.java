@@ -222,7 +222,11 @@ class SnapshotSenderTest {
                                 Duration.ofMillis(100))) {
             stalled.forEach(observer -> snapshotSender.send(REQUEST, observer));
             snapshotSender.send(REQUEST, other);
-            await().atMost(TestCluster.DEADLINE).until(other.status::isDone);
+            await().atMost(TestCluster.DEADLINE)
+                    .until(() ->
+                            other.status.isDone()
+                                    && stalled.stream()
+                                            .allMatch(observer -> observer.status.isDone()));
         }
         assertThat(other.status.join()).isEqualTo(Status.OK);
         assertThat(stalled)

@@ -16,6 +16,7 @@ import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
+import io.flaredb.shaded.jraft.util.RepeatedTimer;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -32,6 +33,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.UnaryOperator;
+import org.assertj.core.util.introspection.FieldSupport;
 import org.awaitility.core.ConditionFactory;
 import org.jspecify.annotations.Nullable;
 
@@ -148,9 +150,15 @@ public final class TestCluster implements AutoCloseable {
                 });
     }
 
-    /** Sets the election timeout of the running replicas. */
+    /** Sets the election timeout of the running replicas, also for their time as candidates. */
     public void setElectionTimeout(Duration timeout) {
-        replicas().forEach(node -> node.resetElectionTimeoutMs((int) timeout.toMillis()));
+        int millis = (int) timeout.toMillis();
+        for (Node node : replicas()) {
+            node.resetElectionTimeoutMs(millis);
+            FieldSupport.extraction()
+                    .fieldValue("voteTimer", RepeatedTimer.class, node)
+                    .reset(millis);
+        }
     }
 
     private boolean isFollowedByAll(JRaftGroup<Long> leader) {

@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.LongSupplier;
 import java.util.function.UnaryOperator;
 
 /** A store with a real storage engine and a gRPC server on the loopback interface. */
@@ -35,6 +36,9 @@ public final class TestStore implements AutoCloseable {
     public final List<Throwable> fatal = new CopyOnWriteArrayList<>();
     final Map<RegionId, JRaftGroup<Long>> groups = new ConcurrentHashMap<>();
     private final Map<RegionId, PutStateMachine> machines = new ConcurrentHashMap<>();
+
+    /** The clock by which the store measures the time since it has heard from a leader. */
+    public volatile LongSupplier voteClock = System::nanoTime;
 
     /** Opens a store and registers its address in {@code addresses}, which all stores share. */
     public TestStore(Path dir, RaftOptions options, Map<Long, HostAndPort> addresses) {
@@ -55,7 +59,8 @@ public final class TestStore implements AutoCloseable {
                         options,
                         addresses::get,
                         InsecureChannelCredentials.create(),
-                        fatal::add);
+                        fatal::add,
+                        () -> voteClock.getAsLong());
         host.publishMetrics(ServerEnvironment.DEFAULT.withMeterRegistry(metrics));
         server =
                 RpcServer.start(

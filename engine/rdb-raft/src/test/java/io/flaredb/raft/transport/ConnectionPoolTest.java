@@ -89,7 +89,7 @@ class ConnectionPoolTest {
                                 (request, responses) -> {
                                     throw new AssertionError("unexpected snapshot request");
                                 },
-                                new LeaseVoteGuard(Duration.ofSeconds(1)));
+                                new LeaseVoteGuard(Duration.ofSeconds(1), System::nanoTime));
                 RpcServer server =
                         RpcServer.start(
                                 new HostAndPort("127.0.0.1", 0),

@@ -55,7 +55,8 @@ class InstallSnapshotRpcTest {
                     .setMeta(META)
                     .build();
 
-    private static final LeaseVoteGuard VOTE_GUARD = new LeaseVoteGuard(Duration.ofSeconds(1));
+    private static final LeaseVoteGuard VOTE_GUARD =
+            new LeaseVoteGuard(Duration.ofSeconds(1), System::nanoTime);
 
     private record EmptyReplica(RaftPeer self) implements LocalReplica {
         @Override

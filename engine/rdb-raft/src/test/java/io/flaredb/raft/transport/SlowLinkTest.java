@@ -9,9 +9,11 @@ import com.google.protobuf.Message;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
+import io.flaredb.proto.raft.Frames;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.proto.raft.RegionChunk;
 import io.flaredb.raft.HostRole;
+import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.RaftOutter.EntryMeta;
@@ -24,17 +26,22 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.testfaults.TcpProxy;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
+import io.grpc.ManagedChannel;
 import io.grpc.stub.ClientCalls;
+import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.slf4j.helpers.NOPLogger;
 
 /** Tests the transport over a slow link. The store has no groups, so it responds with errors. */
 @Timeout(60)
@@ -82,7 +89,7 @@ class SlowLinkTest {
                                         .build());
                         snapshotSent.countDown();
                     },
-                    new LeaseVoteGuard(Duration.ofSeconds(1)));
+                    new LeaseVoteGuard(Duration.ofSeconds(1), System::nanoTime));
     private final RpcServer server =
             RpcServer.start(
                     new HostAndPort("127.0.0.1", 0),
@@ -129,24 +136,95 @@ class SlowLinkTest {
     private CompletableFuture<Void> send(Message request, long timeoutMillis)
             throws RemotingException {
         CompletableFuture<Void> responded = new CompletableFuture<>();
-        InvokeCallback callback =
-                new InvokeCallback() {
-                    @Override
-                    public void complete(@Nullable Object response, @Nullable Throwable failure) {
-                        if (failure == null) {
-                            responded.complete(null);
-                        } else {
-                            responded.completeExceptionally(failure);
-                        }
-                    }
-
-                    @Override
-                    public Executor executor() {
-                        return Runnable::run;
-                    }
-                };
-        connections.get(2).call(FrameTypes.ofRequest(request), request, callback, timeoutMillis);
+        connections
+                .get(2)
+                .call(FrameTypes.ofRequest(request), request, completing(responded), timeoutMillis);
         return responded;
+    }
+
+    private static InvokeCallback completing(CompletableFuture<Void> responded) {
+        return new InvokeCallback() {
+            @Override
+            public void complete(@Nullable Object response, @Nullable Throwable failure) {
+                if (failure == null) {
+                    responded.complete(null);
+                } else {
+                    responded.completeExceptionally(failure);
+                }
+            }
+
+            @Override
+            public Executor executor() {
+                return Runnable::run;
+            }
+        };
+    }
+
+    /**
+     * A stream on which a whole timeout passes after each report that the first request is
+     * arriving.
+     */
+    private final class ExpiringStream implements AutoCloseable {
+        final AtomicInteger expiries = new AtomicInteger();
+        private final ManagedChannel channel =
+                RpcChannel.to(
+                                server.address().withPort(link.port()),
+                                InsecureChannelCredentials.create())
+                        .build();
+        private final RaftMessageStream stream =
+                new RaftMessageStream(
+                        "store 2",
+                        this::open,
+                        Runnable::run,
+                        new ReachabilityLog(NOPLogger.NOP_LOGGER, "store 2", System::nanoTime));
+
+        CompletableFuture<Void> send(Message request) throws RemotingException {
+            CompletableFuture<Void> responded = new CompletableFuture<>();
+            stream.call(
+                    FrameTypes.ofRequest(request),
+                    request,
+                    completing(responded),
+                    LONG_TIMEOUT_MILLIS);
+            return responded;
+        }
+
+        private StreamObserver<Frames> open(StreamObserver<Frames> responses) {
+            return RaftGrpc.newStub(channel)
+                    .replicate(
+                            new StreamObserver<>() {
+                                @Override
+                                public void onNext(Frames frames) {
+                                    long beforeNanos = System.nanoTime();
+                                    responses.onNext(frames);
+                                    if (frames.getFramesList().stream()
+                                            .allMatch(frame ->
+                                                    frame.getCall() == 0
+                                                            && frame.getReceivedCall() == 0)) {
+                                        expiries.incrementAndGet();
+                                        stream.expireCalls(
+                                                beforeNanos
+                                                        + TimeUnit.MILLISECONDS.toNanos(
+                                                                LONG_TIMEOUT_MILLIS),
+                                                () -> {});
+                                    }
+                                }
+
+                                @Override
+                                public void onError(Throwable failure) {
+                                    responses.onError(failure);
+                                }
+
+                                @Override
+                                public void onCompleted() {
+                                    responses.onCompleted();
+                                }
+                            });
+        }
+
+        @Override
+        public void close() {
+            channel.shutdownNow();
+        }
     }
 
     private void exchangeControlMessages() throws Exception {
@@ -188,12 +266,13 @@ class SlowLinkTest {
 
     @Test
     void appendsOutlastTheirTimeoutWhileDataIsArriving() throws Exception {
-        send(append(1), LONG_TIMEOUT_MILLIS).get(); // connects
+        try (ExpiringStream stream = new ExpiringStream()) {
+            CompletableFuture<Void> large = stream.send(append(2 * MIB));
+            CompletableFuture<Void> queued = stream.send(append(1));
 
-        CompletableFuture<Void> large = send(append(2 * MIB), 1_500);
-        CompletableFuture<Void> queued = send(append(1), 1_500);
-
-        assertThat(CompletableFuture.allOf(large, queued)).succeedsWithin(Duration.ofSeconds(30));
+            CompletableFuture.allOf(large, queued).get();
+            assertThat(stream.expiries).hasValueGreaterThan(1);
+        }
     }
 
     @Test

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Pings one other server. Thread-safe, if only one thread at a time calls {@link #ping}. */
 final class PeerLink implements AutoCloseable {
-    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     /** A stateful firewall or a full accept queue affects only new connections. */
     private static final int PINGS_PER_CONNECTION = 10;
@@ -34,6 +34,7 @@ final class PeerLink implements AutoCloseable {
 
     private final ManagedChannel channel;
     private final ClusterClock clock;
+    private final Duration timeout;
 
     /**
      * The prompt responses since the last ping from the peer. A count, unlike a time, does not grow
@@ -46,9 +47,14 @@ final class PeerLink implements AutoCloseable {
     private volatile boolean inFlight;
     private long sent;
 
-    PeerLink(HostAndPort address, ChannelCredentials credentials, ClusterClock clock) {
+    PeerLink(
+            HostAndPort address,
+            ChannelCredentials credentials,
+            ClusterClock clock,
+            Duration timeout) {
         this.channel = RpcChannel.to(address, credentials).directExecutor().build();
         this.clock = clock;
+        this.timeout = timeout;
     }
 
     /** Sends a ping. Returns false, without sending it, if the previous one is in flight. */
@@ -60,7 +66,7 @@ final class PeerLink implements AutoCloseable {
         if (++sent % PINGS_PER_CONNECTION == 0 || sample == null) {
             channel.enterIdle(); // The next call connects again, without a backoff.
         }
-        PeerProbeGrpc.newStub(channel).withDeadlineAfter(TIMEOUT).ping(request, new Receiver());
+        PeerProbeGrpc.newStub(channel).withDeadlineAfter(timeout).ping(request, new Receiver());
         return true;
     }
 
@@ -103,7 +109,7 @@ final class PeerLink implements AutoCloseable {
         @Override
         public void onNext(PingResponse response) {
             long roundTripMillis = clock.monotonicMillis() - sentMillis;
-            if (roundTripMillis > TIMEOUT.toMillis()) {
+            if (roundTripMillis > timeout.toMillis()) {
                 return; // This process was paused, so the age of the response is unknown.
             }
             if (!response.getPingsCaller()) {

@@ -77,6 +77,7 @@ public final class PeerMonitor implements AutoCloseable {
     private final MetricGroup metrics;
     private final LongSupplier clusterId;
     private final List<HostAndPort> seeds;
+    private final Duration pingTimeout;
     private final List<Supplier<Stream<String>>> sources = new CopyOnWriteArrayList<>();
     private final ScheduledExecutorService timer =
             Executors.newSingleThreadScheduledExecutor(
@@ -105,6 +106,15 @@ public final class PeerMonitor implements AutoCloseable {
             HostAndPort address,
             LongSupplier clusterId,
             List<HostAndPort> seeds) {
+        this(environment, address, clusterId, seeds, PeerLink.TIMEOUT);
+    }
+
+    PeerMonitor(
+            ServerEnvironment environment,
+            HostAndPort address,
+            LongSupplier clusterId,
+            List<HostAndPort> seeds,
+            Duration pingTimeout) {
         this.condition = environment.condition();
         this.clock = condition.clock();
         this.credentials = environment.channelCredentials();
@@ -112,6 +122,7 @@ public final class PeerMonitor implements AutoCloseable {
         this.address = address.toString();
         this.clusterId = clusterId;
         this.seeds = seeds;
+        this.pingTimeout = pingTimeout;
         if (isEnabled()) {
             condition.compareClocksWith(this::compareClocks);
         }
@@ -250,7 +261,10 @@ public final class PeerMonitor implements AutoCloseable {
         for (String peer : wanted) {
             try {
                 links.computeIfAbsent(
-                        peer, unused -> new PeerLink(HostAndPort.parse(peer), credentials, clock));
+                        peer,
+                        unused ->
+                                new PeerLink(
+                                        HostAndPort.parse(peer), credentials, clock, pingTimeout));
             } catch (IllegalArgumentException e) { // must not affect the other servers
                 LOG.debug("cannot ping {}: {}", peer, e.getMessage());
             }

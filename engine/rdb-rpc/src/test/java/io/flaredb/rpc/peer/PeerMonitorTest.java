@@ -54,7 +54,13 @@ class PeerMonitorTest {
         Server() {
             ServerEnvironment environment = ServerEnvironment.DEFAULT.withPeerMonitoring(clock);
             condition = environment.condition();
-            monitor = new PeerMonitor(environment, rpc.address(), () -> clusterId, List.of());
+            monitor =
+                    new PeerMonitor(
+                            environment,
+                            rpc.address(),
+                            () -> clusterId,
+                            List.of(),
+                            Duration.ofMinutes(1));
             monitor.addSource(() -> servers.stream().map(server -> server.address));
             rpc.add(monitor.service());
             servers.add(this);

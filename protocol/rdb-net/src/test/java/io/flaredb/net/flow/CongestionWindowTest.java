@@ -26,8 +26,11 @@ class CongestionWindowTest {
             new CongestionWindow(Duration.ofMillis(250), 8 * MIB, now::get);
     private final Queue<CompletableFuture<@Nullable Permit>> link = new ArrayDeque<>();
 
+    private final CompletableFuture<Boolean> finished = new CompletableFuture<>();
+
     @AfterEach
     void close() {
+        finished.complete(true);
         timer.close();
     }
 
@@ -45,13 +48,13 @@ class CongestionWindowTest {
     @Test
     void followsTheRateOfTheLink() {
         transfer(Duration.ofMillis(1));
-        awaitInFlight(8 * MIB);
+        assertThat(window.inFlightBytes()).isEqualTo(8 * MIB);
 
         transfer(Duration.ofMillis(100));
-        awaitInFlight(2 * MIB);
+        assertThat(window.inFlightBytes()).isEqualTo(2 * MIB);
 
         transfer(Duration.ofMillis(1));
-        awaitInFlight(8 * MIB);
+        assertThat(window.inFlightBytes()).isEqualTo(8 * MIB);
     }
 
     @Test
@@ -146,6 +149,8 @@ class CongestionWindowTest {
 
     /** Keeps a request waiting while a link delivers 50 requests of 1 MiB in order. */
     private void transfer(Duration perRequest) {
+        timer.after(1, finished::join); // a sweep would grant permits while the clock advances
+
         for (int i = 0; i < 50; i++) {
             fill();
             Permit next = permit(link.remove());
@@ -158,10 +163,6 @@ class CongestionWindowTest {
         while (window.queueLength() == 0) {
             link.add(acquire(MIB));
         }
-    }
-
-    private void awaitInFlight(long bytes) {
-        Awaitility.await().untilAsserted(() -> assertThat(window.inFlightBytes()).isEqualTo(bytes));
     }
 
     private void advance(Duration time) {

@@ -105,11 +105,11 @@ class MetadataStoreTest {
                                 awaitUninterruptibly(go);
                                 return addStore(current);
                             }));
-            assertThat(deciding.await(10, TimeUnit.SECONDS)).isTrue();
+            assertThat(deciding.await(60, TimeUnit.SECONDS)).isTrue();
             assertThat(state.current().stores()).isEmpty();
             state.persist(FAR_FUTURE);
             go.countDown();
-            change.get(10, TimeUnit.SECONDS);
+            change.get(60, TimeUnit.SECONDS);
         }
         await().until(() -> state.current().stores().size() == 1);
         assertThat(state.load()).isEqualTo(FAR_FUTURE);

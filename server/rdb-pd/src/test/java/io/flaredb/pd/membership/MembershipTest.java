@@ -45,6 +45,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import org.awaitility.core.ThrowingRunnable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -86,15 +87,16 @@ class MembershipTest {
         assertThat(add(second.address())).as("a repeated add").isEqualTo(second.node.memberId());
         awaitMembers(first, second, third);
 
-        transferTo(third);
-        assertThat(third.node.info().getLeaderId()).isEqualTo(third.node.memberId());
+        whileLeader(
+                third,
+                () -> assertThat(third.node.info().getLeaderId()).isEqualTo(third.node.memberId()));
         transferTo(first);
         remove(1);
         remove(1);
 
         awaitMembers(second, third);
         assertThat(timestamp()).isGreaterThan(before);
-        assertThat(second.node.state().stores()).containsKey(store);
+        eventually().until(() -> second.node.state().stores().containsKey(store));
 
         eventually().until(() -> !first.node.isInitialized());
         assertThat(directory.resolve("a.removed")).isDirectory();
@@ -137,7 +139,7 @@ class MembershipTest {
         awaitState(lostId, PD_MEMBER_STATE_UNREACHABLE);
         assertThatThrownBy(() -> remove(second.node.memberId()))
                 .hasMessageContaining("only 1 of the 2 remaining members would be up");
-        assertThatThrownBy(() -> transferTo(lost)).hasMessageContaining("it is not up");
+        assertThatThrownBy(() -> requestTransferTo(lost)).hasMessageContaining("it is not up");
 
         MemberProcess wiped = start("empty", lost.address().port(), first);
         awaitState(lostId, PD_MEMBER_STATE_WIPED);
@@ -309,15 +311,15 @@ class MembershipTest {
         first.close();
         first = start("a", firstPort, third);
         awaitMembers(first, second, third);
-        transferTo(third);
-        MemberChanger changer = new MemberChanger(third.node, third.node.leaderTerm());
+        ThrowingRunnable upgrade =
+                () -> new MemberChanger(third.node, third.node.leaderTerm()).raiseClusterVersion();
 
         assertThat(list())
                 .extracting(status -> status.getVersion().getMaxClusterVersion())
                 .containsExactly(ClusterVersion.LATEST, 1, ClusterVersion.LATEST);
-        changer.raiseClusterVersion();
+        whileLeader(third, upgrade);
         second.close();
-        changer.raiseClusterVersion();
+        whileLeader(third, upgrade);
         assertThat(third.node.state().clusterVersion())
                 .as("an old or unreachable member prevents the upgrade")
                 .isEqualTo(1);
@@ -418,15 +420,27 @@ class MembershipTest {
                                 .build()));
     }
 
-    /** Also waits until the member serves requests. */
-    private void transferTo(MemberProcess target) {
+    private void requestTransferTo(MemberProcess target) {
         onLeader(stub ->
                 stub.transferPdLeader(
                         TransferPdLeaderRequest.newBuilder()
                                 .setClusterId(cluster)
                                 .setMemberId(target.node.memberId())
                                 .build()));
-        eventually().until(() -> target.node.currentTerm() != null);
+    }
+
+    /** Also waits until the member serves requests. */
+    private void transferTo(MemberProcess target) {
+        whileLeader(target, target.node::leaderTerm);
+    }
+
+    /** Repeats the transfer if necessary, because a pause of this process causes an election. */
+    private void whileLeader(MemberProcess target, ThrowingRunnable action) {
+        eventually()
+                .untilAsserted(() -> {
+                    requestTransferTo(target);
+                    action.run();
+                });
     }
 
     private long timestamp() {

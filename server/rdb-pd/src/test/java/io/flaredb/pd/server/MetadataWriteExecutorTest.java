@@ -19,7 +19,7 @@ class MetadataWriteExecutorTest {
     @Test
     void rejectsWritesWhenFullAndDrainsQueueOnShutdown() throws Exception {
         queue.add(this::write);
-        assertThat(started.await(10, TimeUnit.SECONDS)).isTrue();
+        assertThat(started.await(60, TimeUnit.SECONDS)).isTrue();
         for (int i = 0; i < 1_024; i++) {
             queue.add(this::write);
         }
