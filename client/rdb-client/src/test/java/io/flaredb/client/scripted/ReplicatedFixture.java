@@ -36,6 +36,16 @@ public abstract class ReplicatedFixture extends SingleStoreFixture {
         thirdServer.close();
     }
 
+    /**
+     * Connects to the leader, and lets the next attempt time out. Later attempts do not, so a pause
+     * adds no further hedge.
+     */
+    public void hedgeNextRequest() {
+        db.raw().get(KEY);
+        store.contexts.clear();
+        deadlines.hedgeWhile(() -> store.calls() == 0);
+    }
+
     void setReportedLeader(long leader) {
         placement.routes = List.of(ScriptedPlacementDriver.replicated(1, leader, addresses()));
     }

@@ -1,17 +1,18 @@
 package io.flaredb.client.scripted;
 
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.UnavailableException;
 import java.time.Duration;
-import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 
 /** Provides a client, a scripted placement driver and one scripted store that has all keys. */
@@ -32,28 +33,10 @@ public abstract class SingleStoreFixture {
 
     public final ScriptedPlacementDriver placement = new ScriptedPlacementDriver();
     public final ScriptedStore store = new ScriptedStore();
+    public final ScriptedDeadlines deadlines = new ScriptedDeadlines();
     public ScriptedServer placementServer;
     public ScriptedServer storeServer;
     public FlareDb db;
-
-    /**
-     * Loads the classes of the request path. In a new JVM on a busy machine, the first request
-     * otherwise outlasts the hedge delay, and the tests that count calls see one too many.
-     */
-    @BeforeAll
-    static void warmUp() {
-        SingleStoreFixture fixture = new SingleStoreFixture() {};
-        fixture.start();
-        try {
-            fixture.store.then(new ScriptedStore.Step.Reject(ReplicatedFixture.notLeader(0)));
-            fixture.db.raw().put(KEY, VALUE);
-            fixture.db.raw().get(KEY);
-            fixture.db.raw().batchGet(List.of(KEY));
-            fixture.db.cas().put(KEY, 0, VALUE);
-        } finally {
-            fixture.stop();
-        }
-    }
 
     @BeforeEach
     void start() {
@@ -64,27 +47,34 @@ public abstract class SingleStoreFixture {
     }
 
     public FlareDb connect(FlareDbOptions options) {
-        return FlareDb.connect(placementServer.address(), options);
+        return deadlines.connect(placementServer.address(), options);
     }
 
-    /** Replaces the client with one that has the short timeout. */
+    /** Gives all further operations the short timeout, and returns the client. */
     public FlareDb shortTimeoutClient() {
-        db.close();
-        db = connect(SHORT_TIMEOUT);
+        deadlines.timeOutAfter(SHORT_TIMEOUT.timeout());
         return db;
     }
 
-    /**
-     * Asserts the message of an operation that is rejected until its timeout. Repeats the operation
-     * on a mismatch, because a machine pause can make one attempt time out, and the outcome of a
-     * write is then correctly unknown.
-     */
-    public static void assertUnavailable(ThrowingCallable operation, String... fragments) {
-        await().atMost(LONG_TIMEOUT.timeout())
-                .untilAsserted(() ->
-                        assertThatThrownBy(operation)
-                                .isInstanceOf(UnavailableException.class)
-                                .hasMessageContainingAll(fragments));
+    /** Returns the failure of an operation that expires at the first retry after a condition. */
+    public Throwable expiredAfter(BooleanSupplier condition, ThrowingCallable operation) {
+        deadlines.expireAtRetryAfter(condition);
+        Throwable failure = catchThrowable(operation);
+        deadlines.reset();
+        return Objects.requireNonNull(failure, "the operation succeeded");
+    }
+
+    /** Returns the failure of an operation that expires at its third retry. */
+    public Throwable expired(ThrowingCallable operation) {
+        AtomicInteger retries = new AtomicInteger();
+        return expiredAfter(() -> retries.incrementAndGet() >= 3, operation);
+    }
+
+    /** Asserts the message of an operation that is rejected until its deadline. */
+    public void assertUnavailable(ThrowingCallable operation, String... fragments) {
+        assertThat(expired(operation))
+                .isInstanceOf(UnavailableException.class)
+                .hasMessageContainingAll(fragments);
     }
 
     @AfterEach

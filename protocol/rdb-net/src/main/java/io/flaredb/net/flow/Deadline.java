@@ -2,6 +2,7 @@ package io.flaredb.net.flow;
 
 import java.time.Duration;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** The time at which an operation times out. Thread-safe. */
@@ -9,8 +10,11 @@ public final class Deadline {
     private final long atNanos; // based on System.nanoTime
     private final Duration timeout;
     private final @Nullable BooleanSupplier cancelled;
+    private final LongSupplier minAttemptNanos;
 
-    private Deadline(Duration timeout, @Nullable BooleanSupplier cancelled) {
+    private Deadline(
+            Duration timeout, @Nullable BooleanSupplier cancelled, LongSupplier minAttemptNanos) {
+        this.minAttemptNanos = minAttemptNanos;
         this.atNanos = System.nanoTime() + timeout.toNanos();
         this.timeout = timeout;
         this.cancelled = cancelled;
@@ -18,7 +22,7 @@ public final class Deadline {
 
     /** Returns a deadline that expires {@code timeout} from now. */
     public static Deadline after(Duration timeout) {
-        return new Deadline(timeout, null);
+        return new Deadline(timeout, null, () -> 0);
     }
 
     /**
@@ -28,7 +32,7 @@ public final class Deadline {
      * @param cancelled must be thread-safe and must not block
      */
     public static Deadline after(Duration timeout, BooleanSupplier cancelled) {
-        return new Deadline(timeout, cancelled);
+        return new Deadline(timeout, cancelled, () -> 0);
     }
 
     /** Returns the remaining time, which is zero or negative once the deadline has expired. */
@@ -51,7 +55,17 @@ public final class Deadline {
 
     /** Returns a new deadline with the same timeout, starting now. */
     public Deadline renewed() {
-        return new Deadline(timeout, cancelled);
+        return new Deadline(timeout, cancelled, minAttemptNanos);
+    }
+
+    /** Like {@link #renewed}, with a lower limit for the per-attempt timeout. For tests. */
+    public Deadline withMinAttemptNanos(LongSupplier nanos) {
+        return new Deadline(timeout, cancelled, nanos);
+    }
+
+    /** Returns the lower limit for the timeout of an attempt that starts now. */
+    public long minAttemptNanos() {
+        return minAttemptNanos.getAsLong();
     }
 
     /** Returns the total timeout. */

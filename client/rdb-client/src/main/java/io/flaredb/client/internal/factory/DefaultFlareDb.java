@@ -48,6 +48,7 @@ import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.watch.Watches;
 import io.flaredb.net.connect.GrpcRuntime;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -99,6 +100,12 @@ public final class DefaultFlareDb implements FlareDb {
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
     public static FlareDb connect(String endpoints, FlareDbOptions requested) {
+        return connect(endpoints, requested, Deadline::after);
+    }
+
+    /** Like the other overload, but lets a test create the deadline of each operation. */
+    public static FlareDb connect(
+            String endpoints, FlareDbOptions requested, Function<Duration, Deadline> deadlines) {
         FlareDbOptions options = GuardedMetrics.install(requested);
         String problem = GrpcRuntime.findProblem();
         if (problem != null) {
@@ -118,7 +125,8 @@ public final class DefaultFlareDb implements FlareDb {
                                     options.metrics(),
                                     threads,
                                     timer),
-                    options);
+                    options,
+                    deadlines);
         } catch (RuntimeException | Error e) {
             threads.close();
             throw e;
@@ -130,22 +138,32 @@ public final class DefaultFlareDb implements FlareDb {
             String timerThreadName,
             Function<String, Timer> timers,
             Function<Timer, Backend> backend,
-            FlareDbOptions options) {
+            FlareDbOptions options,
+            Function<Duration, Deadline> deadlines) {
         Timer timer = timers.apply(timerThreadName);
         try {
             return new DefaultFlareDb(
-                    backend.apply(timer), timer, timers.apply("flaredb-lease-timer"), options);
+                    backend.apply(timer),
+                    timer,
+                    timers.apply("flaredb-lease-timer"),
+                    options,
+                    deadlines);
         } catch (RuntimeException | Error e) {
             timer.close();
             throw e;
         }
     }
 
-    private DefaultFlareDb(Backend backend, Timer timer, Timer leaseTimer, FlareDbOptions options) {
+    private DefaultFlareDb(
+            Backend backend,
+            Timer timer,
+            Timer leaseTimer,
+            FlareDbOptions options,
+            Function<Duration, Deadline> deadlines) {
         this.backend = backend;
         this.timer = timer;
         this.retry = new RetryLoop(timer);
-        this.lifecycle = new OperationRunner.Lifecycle(options);
+        this.lifecycle = new OperationRunner.Lifecycle(options, deadlines);
         OperationRunner direct = OperationRunner.direct(options, lifecycle);
         OperationRunner dispatching = OperationRunner.dispatching(options, lifecycle);
         this.executor = options.executor();

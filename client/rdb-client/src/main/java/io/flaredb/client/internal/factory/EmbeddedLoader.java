@@ -5,6 +5,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.spi.EmbeddedProvider;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -51,6 +52,7 @@ public final class EmbeddedLoader {
                 "flaredb-embedded-timer",
                 Timer::new,
                 timer -> provider.get().open(dataDir, store, timer),
-                GuardedMetrics.install(options));
+                GuardedMetrics.install(options),
+                Deadline::after);
     }
 }

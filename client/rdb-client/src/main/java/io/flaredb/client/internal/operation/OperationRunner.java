@@ -92,9 +92,16 @@ public final class OperationRunner {
      */
     public static final class Lifecycle {
         private final Semaphore permits;
+        private final Function<Duration, Deadline> deadlines;
         private volatile boolean closed;
 
         public Lifecycle(FlareDbOptions options) {
+            this(options, Deadline::after);
+        }
+
+        /** Creates a state whose operations take their deadlines from a function of the timeout. */
+        public Lifecycle(FlareDbOptions options, Function<Duration, Deadline> deadlines) {
+            this.deadlines = deadlines;
             this.permits = new Semaphore(options.maxInFlight());
         }
 
@@ -150,7 +157,7 @@ public final class OperationRunner {
         long startNanos = measured ? System.nanoTime() : 0;
         CompletableFuture<A> running;
         try {
-            running = operation.apply(Deadline.after(timeout.get()));
+            running = operation.apply(lifecycle.deadlines.apply(timeout.get()));
         } catch (RuntimeException e) { // for example, an invalid request
             running = CompletableFuture.failedFuture(e);
         } catch (Error e) {

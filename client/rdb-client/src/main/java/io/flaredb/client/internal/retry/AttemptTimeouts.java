@@ -35,6 +35,10 @@ public final class AttemptTimeouts {
      * @param timedOutAttempts the number of consecutive attempts that timed out
      */
     public static long nanos(Deadline deadline, int timedOutAttempts) {
+        return nanos(deadline, timedOutAttempts, 0);
+    }
+
+    private static long roundTripNanos(Deadline deadline, int timedOutAttempts) {
         long timeoutNanos = deadline.timeoutNanos();
         long initial =
                 Math.max(
@@ -48,10 +52,10 @@ public final class AttemptTimeouts {
      * timeout.
      */
     public static long nanos(Deadline deadline, int timedOutAttempts, long bytes) {
-        long nanos = nanos(deadline, timedOutAttempts);
+        long nanos = roundTripNanos(deadline, timedOutAttempts);
         long sendingNanos = TimeUnit.SECONDS.toNanos(bytes) / SLOW_BYTES_PER_SECOND;
         return Math.max(
-                nanos,
+                Math.max(nanos, deadline.minAttemptNanos()),
                 Math.min(nanos + sendingNanos, deadline.timeoutNanos() / MAX_HEDGE_DELAY_DIVISOR));
     }
 }

@@ -209,7 +209,9 @@ public final class RegionLocator {
                 placement
                         .routesFrom(
                                 isFirst ? Bytes.EMPTY : end,
-                                isFirst ? lookupDeadline(deadline) : Deadline.after(lookupTimeout))
+                                isFirst
+                                        ? lookupDeadline(deadline)
+                                        : Deadline.after(lookupTimeout(deadline)))
                         .handle((others, failure) -> {
                             prefetching.set(false);
                             if (failure == null) {
@@ -253,7 +255,12 @@ public final class RegionLocator {
 
     private Deadline lookupDeadline(Deadline deadline) {
         Duration remaining = Duration.ofNanos(Math.max(0, deadline.remainingNanos()));
-        return remaining.compareTo(lookupTimeout) < 0 ? deadline : Deadline.after(lookupTimeout);
+        Duration timeout = lookupTimeout(deadline);
+        return remaining.compareTo(timeout) < 0 ? deadline : Deadline.after(timeout);
+    }
+
+    private Duration lookupTimeout(Deadline deadline) {
+        return Duration.ofNanos(Math.max(lookupTimeout.toNanos(), deadline.minAttemptNanos()));
     }
 
     /** Reloads a route from the placement driver in the background. */

@@ -3,7 +3,6 @@ package io.flaredb.client.internal.pd;
 import static io.flaredb.client.scripted.SingleStoreFixture.KEY;
 import static io.flaredb.client.scripted.SingleStoreFixture.LONG_TIMEOUT;
 import static io.flaredb.client.scripted.SingleStoreFixture.VALUE;
-import static io.flaredb.client.scripted.SingleStoreFixture.assertUnavailable;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -11,8 +10,10 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.scripted.ScriptedDeadlines;
 import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
@@ -29,6 +30,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -188,13 +190,14 @@ class PdFailoverTest {
     void namesEveryMemberIfThereIsNoLeader() {
         servers.get(0).stop();
         announce(-1, 1, 2);
-        try (FlareDb db =
-                FlareDb.connect(allAddresses(), LONG_TIMEOUT.withTimeout(Duration.ofSeconds(1)))) {
-            assertUnavailable(
-                    () -> db.raw().get(KEY),
-                    "found no leader",
-                    address(0),
-                    address(1) + " knows no leader");
+        ScriptedDeadlines deadlines = new ScriptedDeadlines();
+        AtomicInteger retries = new AtomicInteger();
+        deadlines.expireAtRetryAfter(() -> retries.incrementAndGet() >= 3);
+        try (FlareDb db = deadlines.connect(allAddresses(), LONG_TIMEOUT)) {
+            assertThatThrownBy(() -> db.raw().get(KEY))
+                    .isInstanceOf(UnavailableException.class)
+                    .hasMessageContainingAll(
+                            "found no leader", address(0), address(1) + " knows no leader");
         }
     }
 

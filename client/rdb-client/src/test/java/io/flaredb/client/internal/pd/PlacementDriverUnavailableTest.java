@@ -7,7 +7,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
@@ -47,17 +46,18 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     void reportsUnreachablePlacementDriver() {
         placementServer.stop();
 
-        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
+        assertThat(expired(() -> db.raw().get(KEY)))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "placement driver at "
                                 + placementServer.address()
                                 + " cannot be reached: connection refused"
-                                + " (gave up after 3 s)");
+                                + " (gave up after 30 s)");
     }
 
     @Test
     void explainsAnUnknownOutcomeByTheAttemptThatWasSent() {
+        db.cluster().clusterId(); // opens the connection
         FlareDb client = shortTimeoutClient();
         var change =
                 CompletableFuture.runAsync(
@@ -140,9 +140,9 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     void reportsClusterWithoutStores() {
         placement.routes = List.of();
 
-        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
+        assertThat(expired(() -> db.raw().get(KEY)))
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("cluster 77 has no store yet (gave up after 3 s)");
+                .hasMessage("cluster 77 has no store yet (gave up after 30 s)");
     }
 
     @Test
@@ -166,12 +166,12 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
 
     @Test
     void reportsStoreFailureWhenBothAreDown() {
-        shortTimeoutClient().raw().put(KEY, VALUE);
+        db.raw().put(KEY, VALUE);
         placementServer.stop();
         storeServer.stop();
 
         for (int i = 0; i < 3; i++) {
-            assertThatThrownBy(() -> db.raw().get(KEY))
+            assertThat(expired(() -> db.raw().get(KEY)))
                     .isInstanceOf(UnavailableException.class)
                     .hasMessageStartingWith("store 1 at " + storeServer.address());
         }
@@ -190,7 +190,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
 
     @Test
     void coalescesConcurrentLookups() {
-        db.tso().next(); // connect first, so that the lookup is not slow enough to be retried
+
         List<CompletableFuture<Optional<Bytes>>> gets =
                 java.util.stream.IntStream.range(0, 100)
                         .mapToObj(i -> db.raw().async().get(Bytes.utf8("key" + i)))
@@ -209,8 +209,8 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
             driver.clusterId(Deadline.after(Duration.ofSeconds(30))).join();
             RegionLocator locator = new RegionLocator(driver, new StoreHealth());
             placement.hangs = () -> true;
-            // each lookup waits for one second
-            locator.find(KEY, Deadline.after(Duration.ofDays(1)));
+
+            locator.find(KEY, deadlines.after(Duration.ofDays(1)));
 
             assertThatThrownBy(locator.find(KEY, Deadline.after(Duration.ofMillis(50)))::join)
                     .cause()
@@ -233,7 +233,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
             var other = driver.route(KEY, Deadline.after(Duration.ofMillis(50)));
 
             assertThat(other)
-                    .failsWithin(Duration.ofSeconds(10))
+                    .failsWithin(LONG_TIMEOUT.timeout())
                     .withThrowableOfType(ExecutionException.class); // it has failed
             assertThat(longRunning).isNotDone();
         }
@@ -246,12 +246,15 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
                         client -> client.cluster().clusterId(),
                         client -> client.cluster().stores(),
                         client -> client.cluster().regions())) {
-            try (FlareDb client = connect(FlareDbOptions.defaults())) {
+            try (FlareDb client = connect(LONG_TIMEOUT)) {
                 client.tso().next(); // opens the connection
+                deadlines.hedge();
                 int deadConnection = placementServer.connections.get();
                 placement.hangs = () -> placementServer.connections.get() == deadConnection;
 
                 assertThat(query.apply(client)).isNotNull();
+                deadlines.reset();
+                placement.hangs = () -> false;
             }
         }
     }

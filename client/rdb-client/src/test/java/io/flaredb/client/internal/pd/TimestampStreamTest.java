@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.pd;
 
+import static io.flaredb.client.scripted.ScriptedDeadlines.gaveUp;
 import static io.flaredb.client.scripted.ScriptedPlacementDriver.timestamps;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -7,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.transport.ChannelPool;
@@ -79,23 +79,12 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     /**
-     * Starts calls while the response to a first call is delayed. Repeats if the client has
-     * replaced its stream, which it correctly does when the machine pauses for a second.
+     * Starts calls while the response to a first call is delayed.
      *
      * @return the first call's timestamps, followed by those of the other calls
      */
     private List<TimestampRange> queueBehindFirstCall(
             Function<AsyncTso, Stream<CompletableFuture<TimestampRange>>> others) {
-        return await().atMost(LONG_TIMEOUT.timeout())
-                .until(
-                        () -> queueBehindFirstCallOnce(others),
-                        ranges -> placement.openedStreams.get() == 1);
-    }
-
-    private List<TimestampRange> queueBehindFirstCallOnce(
-            Function<AsyncTso, Stream<CompletableFuture<TimestampRange>>> others) {
-        placement.openedStreams.set(0);
-        placement.timestampCounts.clear();
         CountDownLatch release = new CountDownLatch(1);
         placement.timestamps =
                 request -> {
@@ -170,14 +159,20 @@ class TimestampStreamTest extends SingleStoreFixture {
 
     @Test
     void timesOutWhenPlacementDriverDoesNotRespond() {
+        db.tso().next(); // opens the connection
         placement.timestamps = request -> null;
 
         assertThatThrownBy(() -> shortTimeoutClient().tso().next())
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage(
-                        "placement driver at "
-                                + placementServer.address()
-                                + " has not responded (gave up after 3 s)");
+                .hasMessageMatching(
+                        gaveUp(
+                                "placement driver at "
+                                        + placementServer.address()
+                                        + " has not responded",
+                                "3 s"));
+
+        deadlines.reset();
+        deadlines.hedge();
         placement.timestamps = placement::allocate;
         assertThat(db.tso().next()).isPositive(); // on a new stream
     }
@@ -190,18 +185,24 @@ class TimestampStreamTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 TimestampStream stream = stream(channels, timer)) {
-            var first = stream.next(1, Deadline.after(Duration.ofMillis(500)));
+            var first =
+                    stream.next(
+                            1,
+                            Deadline.after(
+                                    LONG_TIMEOUT.timeout(),
+                                    () -> !placement.timestampCounts.isEmpty()));
             await().until(first::isDone); // timed out, or served on the next connection
 
-            assertThat(stream.next(1, Deadline.after(Duration.ofSeconds(10))))
-                    .succeedsWithin(Duration.ofSeconds(10));
+            assertThat(stream.next(1, Deadline.after(LONG_TIMEOUT.timeout())))
+                    .succeedsWithin(LONG_TIMEOUT.timeout());
         }
     }
 
     @Test
     void retriesOnNewConnectionAfterAttemptTimeout() {
-        try (FlareDb client = connect(FlareDbOptions.defaults())) {
+        try (FlareDb client = connect(LONG_TIMEOUT)) {
             long before = client.tso().next(); // opens the connection
+            deadlines.hedge();
             int deadConnection = placementServer.connections.get();
             placement.timestamps =
                     request ->
@@ -209,7 +210,7 @@ class TimestampStreamTest extends SingleStoreFixture {
                                     ? null
                                     : placement.allocate(request);
             var first = client.tso().async().next();
-            await().until(() -> placement.timestampCounts.size() == 2);
+            await().until(() -> placement.timestampCounts.size() >= 2);
             var second = client.tso().async().next();
 
             assertThat(first.join()).isGreaterThan(before);
@@ -223,11 +224,16 @@ class TimestampStreamTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 TimestampStream stream = stream(channels, timer)) {
-            var soon = stream.next(1, Deadline.after(Duration.ofMillis(1_500)));
+            var soon =
+                    stream.next(
+                            1,
+                            Deadline.after(
+                                    Duration.ofDays(1),
+                                    () -> placement.timestampCounts.contains(3)));
             var late = stream.next(2, Deadline.after(Duration.ofDays(1)));
 
             assertThat(soon)
-                    .failsWithin(Duration.ofSeconds(10))
+                    .failsWithin(LONG_TIMEOUT.timeout())
                     .withThrowableOfType(ExecutionException.class); // it has failed
             assertThat(late).isNotDone();
             assertThat(placement.timestampCounts).contains(3); // one request covered both calls
@@ -263,24 +269,29 @@ class TimestampStreamTest extends SingleStoreFixture {
 
             assertThatThrownBy(next::join)
                     .cause()
-                    .hasMessage(
-                            "placement driver at "
-                                    + placementServer.address()
-                                    + " has not responded (gave up after 20 ms)");
+                    .hasMessageMatching(
+                            gaveUp(
+                                    "placement driver at "
+                                            + placementServer.address()
+                                            + " has not responded",
+                                    "20 ms"));
         }
     }
 
     @Test
     void timesOutWhenPlacementDriverIsUnreachable() {
         placementServer.stop();
+        deadlines.timeOutAfter(SHORT_TIMEOUT.timeout());
+        deadlines.hedgeWhile(() -> false);
 
-        assertThatThrownBy(() -> shortTimeoutClient().tso().next())
+        assertThatThrownBy(() -> db.tso().next())
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage(
-                        "placement driver at "
-                                + placementServer.address()
-                                + " cannot be reached: connection refused"
-                                + " (gave up after 3 s)");
+                .hasMessageMatching(
+                        gaveUp(
+                                "placement driver at "
+                                        + placementServer.address()
+                                        + " cannot be reached: connection refused",
+                                "3 s"));
     }
 
     private static void awaitUninterruptibly(CountDownLatch latch) {

@@ -93,7 +93,7 @@ class AccessDeniedTest extends SingleStoreFixture {
 
     @Test
     void doesNotFallBackToPlaintextWithTlsCredentials() {
-        try (FlareDb tls = connect(SHORT_TIMEOUT.withCredentials(TlsChannelCredentials.create()))) {
+        try (FlareDb tls = connect(LONG_TIMEOUT.withCredentials(TlsChannelCredentials.create()))) {
             assertThatThrownBy(() -> tls.raw().put(KEY, VALUE))
                     .isInstanceOf(AccessDeniedException.class)
                     .hasMessageContaining("does not use TLS");

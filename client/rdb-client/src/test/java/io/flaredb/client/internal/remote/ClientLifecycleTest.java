@@ -164,7 +164,7 @@ class ClientLifecycleTest extends SingleStoreFixture {
     void throwsWithTheCallersStack() {
         storeServer.stop();
 
-        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
+        assertThat(expired(() -> db.raw().get(KEY)))
                 .satisfies(thrown ->
                         assertThat(thrown.getStackTrace())
                                 .extracting(StackTraceElement::getClassName)
@@ -175,10 +175,15 @@ class ClientLifecycleTest extends SingleStoreFixture {
     void completesFuturesOnConfiguredExecutor() {
         ExecutorService executor =
                 Executors.newSingleThreadExecutor(task -> new Thread(task, "my-own-thread"));
+        CompletableFuture<Void> release = new CompletableFuture<>();
+        store.then(new Step.RespondAfter(release));
         try (FlareDb client = connect(LONG_TIMEOUT.withExecutor(executor))) {
             CompletableFuture<String> ranOn =
                     client.raw().async().get(KEY).thenApply(v -> Thread.currentThread().getName());
 
+            release.complete(null);
+
+            await().until(ranOn::isDone); // a thread in join() may run the stage
             assertThat(ranOn.join()).isEqualTo("my-own-thread");
         } finally {
             executor.shutdown();

@@ -60,11 +60,13 @@ class IdempotentWritesTest extends ReplicatedFixture {
 
     @Test
     void hedgesUnansweredWriteToAnotherStore() {
+        hedgeNextRequest();
         store.hangFromNowOn();
         second.rejectFromNowOn(null);
 
         assertThat(db.cas().put(KEY, 0, VALUE)).isEqualTo(new CasResult.Swapped(1));
 
+        await().until(() -> !store.ids.isEmpty());
         assertThat(second.ids).last().isEqualTo(store.ids.get(0));
     }
 
@@ -87,7 +89,8 @@ class IdempotentWritesTest extends ReplicatedFixture {
 
     @Test
     void holdsLowestInFlightWhileWriteIsPending() {
-        store.then(new Step.ApplyAndHang());
+        CompletableFuture<Void> release = new CompletableFuture<>();
+        store.then(new Step.RespondAfter(release));
         CompletableFuture<Void> pending = db.raw().async().put(KEY, VALUE);
         await().until(() -> store.calls() >= 1);
 
@@ -95,8 +98,7 @@ class IdempotentWritesTest extends ReplicatedFixture {
 
         assertThat(store.ids.get(1).getSequence()).isEqualTo(2);
         assertThat(store.ids.get(1).getLowestInFlight()).isEqualTo(1);
-        second.rejectFromNowOn(null);
-        third.rejectFromNowOn(null);
+        release.complete(null);
         pending.join();
         db.raw().put(Bytes.utf8("third"), VALUE);
         assertThat(Stream.of(store, second, third).flatMap(s -> s.ids.stream()))
@@ -187,6 +189,7 @@ class IdempotentWritesTest extends ReplicatedFixture {
      */
     private CompletableFuture<?> rejectFirstAttemptAfterHedge(
             Function<FlareDb, CompletableFuture<?>> write) {
+        hedgeNextRequest();
         CompletableFuture<Void> late = new CompletableFuture<>();
         store.then(new Step.RejectAfter(late, notLeader(0)));
         Stream.of(store, second, third).forEach(each -> each.rejectFromNowOn(DISK_FULL));
@@ -278,6 +281,7 @@ class IdempotentWritesTest extends ReplicatedFixture {
 
     @Test
     void reportsNoEffectWhenSessionExpiresAndTheEarlierAttemptIsRejectedLater() {
+        hedgeNextRequest();
         CompletableFuture<Void> late = new CompletableFuture<>();
         store.then(new Step.RejectAfter(late, notLeader(0)));
         second.rejectFromNowOn(sessionExpired(0));

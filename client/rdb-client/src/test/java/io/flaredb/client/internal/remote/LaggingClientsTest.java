@@ -51,6 +51,7 @@ class LaggingClientsTest extends ReplicatedFixture {
             blockEventLoops(clients, unblocked);
             int connections = storeServer.connections.get() + secondServer.connections.get();
             retries.set(0);
+            deadlines.hedge();
             Stopwatch lag = Stopwatch.createStarted();
 
             List<CompletableFuture<Void>> puts =

@@ -1,7 +1,6 @@
 package io.flaredb.client.internal.remote;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
@@ -21,7 +20,6 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.grpc.Status;
 import java.net.InetAddress;
 import java.net.ServerSocket;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -145,6 +143,7 @@ class LeaderChangeTest extends ReplicatedFixture {
     @Test
     void hedgesReadWhenLeaderHangs() {
         db.raw().put(KEY, VALUE);
+        hedgeNextRequest();
         placementServer.stop();
         store.hangFromNowOn();
         makeLeader(second);
@@ -157,9 +156,8 @@ class LeaderChangeTest extends ReplicatedFixture {
 
     @Test
     void retriesStalledLeaderWithinTimeout() {
-        db.close();
-        db = connect(LONG_TIMEOUT.withTimeout(Duration.ofSeconds(8)));
         db.raw().put(KEY, VALUE);
+        deadlines.hedge();
         store.then(new Step.ApplyAndHang());
 
         assertThat(db.raw().get(KEY)).contains(VALUE);
@@ -175,12 +173,13 @@ class LeaderChangeTest extends ReplicatedFixture {
     @MethodSource("operations")
     void acceptsLateResponseOfSupersededAttempt(Function<FlareDb, CompletableFuture<?>> operation) {
         db.raw().put(KEY, VALUE);
+        hedgeNextRequest();
         CompletableFuture<Void> late = new CompletableFuture<>();
         store.then(new Step.RespondAfter(late));
         store.hangFromNowOn();
 
         CompletableFuture<?> running = operation.apply(db);
-        await().atMost(Duration.ofSeconds(20)).until(() -> second.calls() + third.calls() > 0);
+        await().until(() -> second.calls() + third.calls() > 0);
         assertThat(running).isNotDone();
         late.complete(null);
 
@@ -191,20 +190,20 @@ class LeaderChangeTest extends ReplicatedFixture {
     @Test
     void hedgedBatchGetRequestsRemainingKeysOnce() {
         db.raw().put(KEY, VALUE);
+        hedgeNextRequest();
         store.maxResponseEntries = 1;
         CompletableFuture<Void> first = new CompletableFuture<>();
         CompletableFuture<Void> second = new CompletableFuture<>();
         store.then(new Step.RespondAfter(first), new Step.RespondAfter(second));
-        int before = store.calls();
 
         var running = db.raw().async().batchGet(List.of(KEY, Bytes.utf8("l"), Bytes.utf8("m")));
-        await().atMost(Duration.ofSeconds(20)).until(() -> store.calls() == before + 2);
+        await().until(() -> store.calls() == 2);
         first.complete(null);
         running.join();
         second.complete(null);
         db.raw().get(KEY);
 
-        assertThat(store.calls()).isEqualTo(before + 5);
+        assertThat(store.calls()).isEqualTo(5);
     }
 
     static List<Function<FlareDb, CompletableFuture<?>>> operations() {
@@ -218,6 +217,7 @@ class LeaderChangeTest extends ReplicatedFixture {
 
     @Test
     void switchesStoreAfterWriteTimesOut() {
+        deadlines.hedge();
         store.hangFromNowOn();
         makeLeader(second);
         List<CompletableFuture<Void>> puts = new ArrayList<>();
@@ -238,6 +238,7 @@ class LeaderChangeTest extends ReplicatedFixture {
             addresses[0] = "127.0.0.1:" + silent.getLocalPort();
             placement.routes = List.of(ScriptedPlacementDriver.replicated(1, 1, addresses));
             makeLeader(second);
+            deadlines.hedge();
 
             db.raw().put(KEY, VALUE);
 
@@ -247,26 +248,28 @@ class LeaderChangeTest extends ReplicatedFixture {
 
     @Test
     void reportsFailureOfEachStoreWhenRegionHasNoLeader() {
-        shortTimeoutClient().raw().put(KEY, VALUE);
-        storeServer.stop();
+
         secondServer.stop();
         third.rejectFromNowOn(notLeader(0));
 
         for (Runnable operation :
                 List.<Runnable>of(() -> db.raw().get(KEY), () -> db.raw().put(KEY, VALUE))) {
-            assertUnavailable(
-                    operation::run,
-                    "no leader of region 1 is available: store ",
-                    "store 1 at "
-                            + storeServer.address()
-                            + " cannot be reached: connection refused",
-                    "store 2 at "
-                            + secondServer.address()
-                            + " cannot be reached: connection refused",
-                    "store 3 at "
-                            + thirdServer.address()
-                            + " is not the leader of region 1 (leader unknown)",
-                    " (gave up after 3 s)");
+            killTheLeader();
+            int before = third.calls();
+            assertThat(expiredAfter(() -> third.calls() > before, operation::run))
+                    .isInstanceOf(UnavailableException.class)
+                    .hasMessageContainingAll(
+                            "no leader of region 1 is available: store ",
+                            "store 1 at "
+                                    + storeServer.address()
+                                    + " cannot be reached: connection refused",
+                            "store 2 at "
+                                    + secondServer.address()
+                                    + " cannot be reached: connection refused",
+                            "store 3 at "
+                                    + thirdServer.address()
+                                    + " is not the leader of region 1 (leader unknown)",
+                            " (gave up after 30 s)");
         }
     }
 
@@ -313,7 +316,7 @@ class LeaderChangeTest extends ReplicatedFixture {
     void reportsInvalidAddressOfOnlyStore() {
         placement.everythingOn("with_underscore:20160");
 
-        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
+        assertThat(expired(() -> db.raw().get(KEY)))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "placement driver at "
@@ -322,7 +325,7 @@ class LeaderChangeTest extends ReplicatedFixture {
                                 + " address \"with_underscore:20160\":"
                                 + " \"with_underscore\" is neither an IP address"
                                 + " nor a name of letters, digits, hyphens and dots"
-                                + " (gave up after 3 s)");
+                                + " (gave up after 30 s)");
     }
 
     @Test

@@ -3,7 +3,6 @@ package io.flaredb.client.internal.remote;
 import static io.flaredb.client.scripted.ScriptedPlacementDriver.route;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
@@ -107,8 +106,7 @@ class ManyRegionsTest extends SingleStoreFixture {
         db.raw().put(key("m"), VALUE);
         db.raw().put(key("z"), VALUE);
 
-        // one lookup may be retried after a second
-        assertThat(placement.lookups).hasValueLessThan(3);
+        assertThat(placement.lookups).hasValue(1);
     }
 
     @Test
@@ -204,9 +202,12 @@ class ManyRegionsTest extends SingleStoreFixture {
                                                         letters('h', 'z'), letters('a', 'g'))));
     }
 
-    private void connectWithShortTimeout() {
-        shortTimeoutClient();
-        await().ignoreExceptions().until(() -> db.raw().batchGet(alphabet().keySet()).isEmpty());
+    /** Lets a batch expire after the stores have received all of its parts. */
+    private OutcomeUnknownException expiredBatch() {
+        return (OutcomeUnknownException)
+                expiredAfter(
+                        () -> store.writes() + other.writes() == 3,
+                        () -> db.raw().batchPut(alphabet()));
     }
 
     private static List<Bytes> letters(char first, char last) {
@@ -217,11 +218,9 @@ class ManyRegionsTest extends SingleStoreFixture {
 
     @Test
     void resolvesEachPartOfBatch() {
-        connectWithShortTimeout();
-        store.fromNowOn(new Step.ApplyAndHang());
-        OutcomeUnknownException unknown =
-                catchThrowableOfType(
-                        OutcomeUnknownException.class, () -> db.raw().batchPut(alphabet()));
+
+        store.fromNowOn(new Step.ApplyAndFail(Status.UNAVAILABLE));
+        OutcomeUnknownException unknown = expiredBatch();
         assertThat(unknown).hasMessageStartingWith("the write succeeded in only 2 of 3");
         store.fromNowOn(new Step.Respond());
 
@@ -231,12 +230,10 @@ class ManyRegionsTest extends SingleStoreFixture {
 
     @Test
     void resolvesUnappliedBatchAsNotApplied() {
-        connectWithShortTimeout();
+
         store.fromNowOn(new Step.Fail(Status.UNAVAILABLE));
         other.fromNowOn(new Step.Fail(Status.UNAVAILABLE));
-        OutcomeUnknownException unknown =
-                catchThrowableOfType(
-                        OutcomeUnknownException.class, () -> db.raw().batchPut(alphabet()));
+        OutcomeUnknownException unknown = expiredBatch();
         store.fromNowOn(new Step.Respond());
         other.fromNowOn(new Step.Respond());
 

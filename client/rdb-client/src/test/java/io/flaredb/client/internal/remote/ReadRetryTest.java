@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.remote;
 
+import static io.flaredb.client.scripted.ScriptedDeadlines.gaveUp;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -76,14 +77,15 @@ class ReadRetryTest extends SingleStoreFixture {
 
     @Test
     void givesUpAtTheDeadline() {
+        db.raw().get(KEY); // opens the connection
         store.hangFromNowOn();
 
         assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage(
-                        "store 1 at "
-                                + storeServer.address()
-                                + " has not responded (gave up after 3 s)");
+                .hasMessageMatching(
+                        gaveUp(
+                                "store 1 at " + storeServer.address() + " has not responded",
+                                "3 s"));
     }
 
     @Test

@@ -133,6 +133,7 @@ class RegionAdminTest extends ReplicatedFixture {
 
     @Test
     void reportsSlowReplicaAsMissingBeforeDeadline() {
+        db.cluster().checkRegion(1); // opens the connections
         secondRegions.check = null;
 
         ConsistencyReport check = shortTimeoutClient().cluster().checkRegion(1);

@@ -68,8 +68,8 @@ class RegionErrorTest extends SingleStoreFixture {
         store.rejectFromNowOn(busy(0));
 
         assertUnavailable(
-                () -> shortTimeoutClient().raw().put(KEY, VALUE),
-                "store 1 at " + storeServer.address() + " is busy (gave up after 3 s)");
+                () -> db.raw().put(KEY, VALUE),
+                "store 1 at " + storeServer.address() + " is busy (gave up after 30 s)");
     }
 
     @Test
@@ -102,11 +102,11 @@ class RegionErrorTest extends SingleStoreFixture {
                         .build());
 
         assertUnavailable(
-                () -> shortTimeoutClient().raw().get(KEY),
+                () -> db.raw().get(KEY),
                 "store 1 at "
                         + storeServer.address()
                         + " belongs to cluster 5, but this client is bound to"
-                        + " cluster 77 (gave up after 3 s)");
+                        + " cluster 77 (gave up after 30 s)");
     }
 
     @Test

@@ -10,7 +10,6 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
@@ -28,7 +27,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
@@ -43,12 +41,6 @@ class ResolveTest extends SingleStoreFixture {
     private final ExecutorService executor =
             Executors.newSingleThreadExecutor(task -> new Thread(task, "my-own-thread"));
 
-    @BeforeEach
-    void connectWithShortTimeout() {
-        shortTimeoutClient();
-        await().ignoreExceptions().until(() -> db.raw().get(KEY).isEmpty()); // opens the connection
-    }
-
     @AfterEach
     void shutDownExecutor() {
         executor.shutdown();
@@ -56,12 +48,36 @@ class ResolveTest extends SingleStoreFixture {
 
     /** Lets a write time out while the store follows this step, then restores normal behavior. */
     private OutcomeUnknownException unknown(Step step, Runnable write) {
+        expireAfterWrite(step);
+        return expiry(write);
+    }
+
+    /** Lets a resolution time out, then restores normal behavior. */
+    private OutcomeUnknownException unresolved(Runnable resolution) {
+        int before = store.calls();
+        store.fromNowOn(NEVER_ARRIVES);
+        deadlines.expireAtRetryAfter(() -> store.calls() > before);
+        return expiry(resolution);
+    }
+
+    private void expireAfterWrite(Step step) {
+        int before = store.ids.size();
         store.fromNowOn(step);
+        deadlines.hedgeWhile(() -> step == HANG);
+        deadlines.expireAtRetryAfter(() -> store.ids.size() > before);
+    }
+
+    private OutcomeUnknownException expiry(Runnable operation) {
         OutcomeUnknownException unknown =
-                catchThrowableOfType(OutcomeUnknownException.class, write::run);
-        assertThat(unknown).hasMessageEndingWith(" (gave up after 3 s)");
-        store.fromNowOn(RESPOND);
+                catchThrowableOfType(OutcomeUnknownException.class, operation::run);
+        assertThat(unknown).hasMessageEndingWith(" (gave up after 30 s)");
+        recover();
         return unknown;
+    }
+
+    private void recover() {
+        store.fromNowOn(RESPOND);
+        deadlines.reset();
     }
 
     @Test
@@ -149,7 +165,7 @@ class ResolveTest extends SingleStoreFixture {
     void canResolveAgainAfterTimeout() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
 
-        OutcomeUnknownException still = unknown(NEVER_ARRIVES, unknown::resolve);
+        OutcomeUnknownException still = unresolved(unknown::resolve);
 
         assertThat(still).hasMessageContaining("resolving its outcome failed: store 1 at ");
         assertThat(still.resolve()).isEqualTo(new WriteOutcome.Written());
@@ -178,8 +194,8 @@ class ResolveTest extends SingleStoreFixture {
 
     @Test
     void resolvesAsynchronouslyOnConfiguredExecutor() {
-        try (FlareDb client = connect(SHORT_TIMEOUT.withExecutor(executor))) {
-            store.fromNowOn(HANG);
+        try (FlareDb client = connect(LONG_TIMEOUT.withExecutor(executor))) {
+            expireAfterWrite(HANG);
             AtomicReference<String> ranOn = new AtomicReference<>();
 
             WriteOutcome resolution =
@@ -188,7 +204,7 @@ class ResolveTest extends SingleStoreFixture {
                             .put(KEY, VALUE)
                             .<WriteOutcome>thenApply(done -> new WriteOutcome.NotApplied())
                             .exceptionallyCompose(error -> {
-                                store.fromNowOn(RESPOND);
+                                recover();
                                 return ((OutcomeUnknownException) Futures.unwrap(error))
                                         .resolveAsync()
                                         .whenComplete((r, e) ->
@@ -203,8 +219,8 @@ class ResolveTest extends SingleStoreFixture {
 
     @Test
     void allowsBlockingResolveOnConfiguredExecutor() {
-        try (FlareDb client = connect(SHORT_TIMEOUT.withExecutor(executor))) {
-            store.fromNowOn(HANG);
+        try (FlareDb client = connect(LONG_TIMEOUT.withExecutor(executor))) {
+            expireAfterWrite(HANG);
 
             WriteOutcome resolution =
                     client.raw()
@@ -212,7 +228,7 @@ class ResolveTest extends SingleStoreFixture {
                             .put(KEY, VALUE)
                             .<WriteOutcome>thenApply(done -> new WriteOutcome.NotApplied())
                             .exceptionally(error -> {
-                                store.fromNowOn(RESPOND);
+                                recover();
                                 return ((OutcomeUnknownException) Futures.unwrap(error)).resolve();
                             })
                             .join();
@@ -223,8 +239,7 @@ class ResolveTest extends SingleStoreFixture {
 
     @Test
     void waitsForAWriteWhoseCallerWasInterrupted() throws Exception {
-        db.close();
-        db = connect(LONG_TIMEOUT);
+
         store.fromNowOn(HANG);
         OutcomeUnknownException unknown = interrupted(() -> db.cas().put(KEY, 0, VALUE), 1);
         store.fromNowOn(RESPOND);
@@ -237,13 +252,12 @@ class ResolveTest extends SingleStoreFixture {
 
     @Test
     void waitsForAnUpdateWhoseCallerWasInterrupted() throws Exception {
-        db.close();
-        db = connect(LONG_TIMEOUT);
+
         store.cas.put(KEY, new VersionedValue(7, VALUE));
         store.then(RESPOND); // the update's read
         store.fromNowOn(HANG);
         OutcomeUnknownException unknown =
-                interrupted(() -> db.cas().update(KEY, Optional::orElseThrow), 2);
+                interrupted(() -> db.cas().update(KEY, Optional::orElseThrow), 1);
         store.fromNowOn(RESPOND);
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(8)));
@@ -251,7 +265,7 @@ class ResolveTest extends SingleStoreFixture {
 
     @Test
     void resolvesOnConfiguredExecutorAfterInterrupt() throws Exception {
-        withExecutor(LONG_TIMEOUT);
+        useExecutor();
         store.fromNowOn(HANG);
         OutcomeUnknownException unknown = interrupted(() -> db.cas().put(KEY, 0, VALUE), 1);
         OutcomeUnknownException interruptedResolution = interrupted(unknown::resolve, 0);
@@ -259,25 +273,24 @@ class ResolveTest extends SingleStoreFixture {
 
         store.then(RESPOND); // the update's read
         store.fromNowOn(HANG);
-        assertThat(resolvingThread(interrupted(() -> db.cas().update(KEY, v -> VALUE), 2)))
+        assertThat(resolvingThread(interrupted(() -> db.cas().update(KEY, v -> VALUE), 1)))
                 .isEqualTo("my-own-thread");
     }
 
     @Test
     void resolvesOnConfiguredExecutorAfterFailedResolution() {
-        withExecutor(SHORT_TIMEOUT);
+        useExecutor();
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
 
-        OutcomeUnknownException still =
-                unknown(NEVER_ARRIVES, () -> joined(unknown.resolveAsync()));
-        OutcomeUnknownException again = unknown(NEVER_ARRIVES, still::resolve);
+        OutcomeUnknownException still = unresolved(() -> joined(unknown.resolveAsync()));
+        OutcomeUnknownException again = unresolved(still::resolve);
 
         assertThat(resolvingThread(again)).isEqualTo("my-own-thread");
     }
 
-    private void withExecutor(FlareDbOptions options) {
+    private void useExecutor() {
         db.close();
-        db = connect(options.withExecutor(executor));
+        db = connect(LONG_TIMEOUT.withExecutor(executor));
     }
 
     private static <T> T joined(CompletableFuture<T> future) {
@@ -301,17 +314,18 @@ class ResolveTest extends SingleStoreFixture {
         return thread.join();
     }
 
-    /** Interrupts a write after the store has received the given number of calls. */
-    private OutcomeUnknownException interrupted(Runnable write, int calls)
+    /** Interrupts a write after the store has received the given number of write attempts. */
+    private OutcomeUnknownException interrupted(Runnable write, int attempts)
             throws InterruptedException {
         AtomicReference<OutcomeUnknownException> thrown = new AtomicReference<>();
-        int before = store.calls();
+        int before = store.ids.size();
+        deadlines.hedge();
         Thread caller =
                 new Thread(() ->
                         thrown.set(
                                 catchThrowableOfType(OutcomeUnknownException.class, write::run)));
         caller.start();
-        await().until(() -> store.calls() >= before + calls);
+        await().until(() -> store.ids.size() >= before + attempts);
         await().until(() -> caller.getState().name().endsWith("WAITING"));
         caller.interrupt();
         caller.join();

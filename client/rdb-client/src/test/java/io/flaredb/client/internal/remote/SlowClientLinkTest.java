@@ -10,32 +10,42 @@ import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.testfaults.TcpProxy;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /**
  * Tests how the client hedges, queues and isolates transfers that outlast the per-attempt timeout.
  */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for transfers
 class SlowClientLinkTest extends SingleStoreFixture {
     private static final int MIB = 1 << 20;
 
-    /** Takes 1.5 s at 1 MiB/s. The per-attempt timeout of a small request is 1 s. */
+    /** Exceeds a pause of the JVM, during which the link is silent. */
+    private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(3);
+
+    private static final int BYTES_PER_SECOND = 3 * MIB / 8;
+
+    /** Takes 4 s on the slow link. */
     private static final Bytes LARGE = Bytes.wrap(new byte[3 * MIB / 2]);
 
     /** Routes the client through a slow link, connects, and returns the link. */
-    private TcpProxy connectAt(long bytesPerSecond) throws IOException {
-        TcpProxy link = new TcpProxy().forwardTo(storeServer.port()).throttle(bytesPerSecond);
+    private TcpProxy connectSlowly() throws IOException {
+        TcpProxy link = new TcpProxy().forwardTo(storeServer.port()).throttle(BYTES_PER_SECOND);
         placement.everythingOn("127.0.0.1:" + link.port());
         db.raw().get(KEY);
         store.contexts.clear();
+        deadlines.hedgeAfter(ATTEMPT_TIMEOUT);
         return link;
     }
 
     @Test
     void largeResponseOnBatchStreamIsRequestedOnce() throws IOException {
-        try (TcpProxy link = connectAt(MIB)) {
+        try (TcpProxy link = connectSlowly()) {
             store.raw.put(KEY, LARGE);
 
             assertThat(db.raw().get(KEY)).contains(LARGE);
@@ -45,7 +55,7 @@ class SlowClientLinkTest extends SingleStoreFixture {
 
     @Test
     void largeUnaryResponseIsRequestedOnce() throws IOException {
-        try (TcpProxy link = connectAt(MIB)) {
+        try (TcpProxy link = connectSlowly()) {
             store.raw.put(KEY, LARGE);
 
             assertThat(db.raw().batchGet(List.of(KEY))).isEqualTo(Map.of(KEY, LARGE));
@@ -53,12 +63,11 @@ class SlowClientLinkTest extends SingleStoreFixture {
         }
     }
 
-    /** The upload takes 3 s, and the per-attempt timeout for its size is 2.5 s. */
     @Test
     void largeRequestIsSentOnce() throws IOException {
         storeServer.close();
         storeServer = ScriptedServer.start(store, new ScriptedLeadership());
-        try (TcpProxy link = connectAt(MIB / 2)) {
+        try (TcpProxy link = connectSlowly()) {
             int connections = storeServer.connections.get();
 
             db.raw().put(KEY, LARGE);
@@ -70,7 +79,8 @@ class SlowClientLinkTest extends SingleStoreFixture {
 
     @Test
     void writesQueuedBehindAnUnfinishedUploadFailAsNotApplied() {
-        shortTimeoutClient().raw().get(KEY);
+        db.raw().get(KEY);
+        shortTimeoutClient();
         store.hangFromNowOn();
 
         var puts = Stream.generate(() -> db.raw().async().put(KEY, LARGE)).limit(8).toList();
@@ -92,7 +102,8 @@ class SlowClientLinkTest extends SingleStoreFixture {
 
     @Test
     void stalledResponseIsHedged() throws IOException {
-        try (TcpProxy link = connectAt(MIB)) {
+        try (TcpProxy link = connectSlowly()) {
+            deadlines.hedge();
             link.stallAfter(64 * 1024);
             store.raw.put(KEY, LARGE);
 

@@ -23,15 +23,19 @@ import io.grpc.BindableService;
 import io.grpc.Context;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** A client adds no load to a slow store, but leaves one that has failed. */
 @Timeout(60)
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class SlowStoreTest extends ReplicatedFixture {
     /** They take longer than the per-attempt timeout. */
     private static final int PROBES = 2;
@@ -50,6 +54,7 @@ class SlowStoreTest extends ReplicatedFixture {
         serve(store);
         db.raw().get(KEY);
         store.contexts.clear();
+        deadlines.hedge();
         store.fromNowOn(new Step.RespondAfter(respond));
         return CompletableFuture.allOf(
                 db.raw().async().put(KEY, VALUE), db.raw().async().batchGet(List.of(KEY)));
@@ -78,9 +83,13 @@ class SlowStoreTest extends ReplicatedFixture {
                             GetClusterInfoRequest request,
                             StreamObserver<GetClusterInfoResponse> out) {}
                 };
+        // No pause lasts from the probe, after half of this time, until the timeout.
+        deadlines.hedgeAfter(Duration.ofSeconds(5));
         try (ScriptedServer server = ScriptedServer.start(slow, leadership);
-                FlareDb client = FlareDb.connect(server.address(), LONG_TIMEOUT)) {
+                FlareDb client = deadlines.connect(server.address(), LONG_TIMEOUT)) {
             var unused = client.raw().async().get(KEY);
+            await().until(() -> leadership.probes.get() > 0);
+            deadlines.hedge(); // the second attempt probes sooner
 
             await().until(() -> leadership.probes.get() > 1 || server.connections.get() > 1);
 
@@ -90,6 +99,7 @@ class SlowStoreTest extends ReplicatedFixture {
 
     @Test
     void lookupSucceedsAtAPlacementDriverThatNeedsMoreThanItsFirstTimeout() {
+        deadlines.hedge();
         placement.hangs =
                 () -> Context.current().getDeadline().timeRemaining(TimeUnit.MILLISECONDS) < 1_100;
 
@@ -142,6 +152,7 @@ class SlowStoreTest extends ReplicatedFixture {
                 });
         db.close();
         db = connect(FlareDbOptions.defaults());
+        deadlines.hedge();
         Bytes value = Bytes.wrap(new byte[CongestionWindow.MIN_REQUEST_BYTES / 2]);
         var unused = db.raw().async().put(KEY, value);
         assertThat(first.join().getSentMs()).isPositive();

@@ -12,6 +12,7 @@ import io.flaredb.client.AccessDeniedException.Reason;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.scripted.ScriptedDeadlines;
 import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
@@ -280,7 +281,7 @@ class TlsClientTest {
     }
 
     private FlareDb connect(String endpoints, FlareDbOptions options) {
-        FlareDb db = FlareDb.connect(endpoints, options);
+        FlareDb db = new ScriptedDeadlines().connect(endpoints, options);
         resources.add(db);
         return db;
     }

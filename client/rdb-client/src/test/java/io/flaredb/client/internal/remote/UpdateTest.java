@@ -12,7 +12,6 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
-import io.flaredb.net.flow.Deadline;
 import io.grpc.Status;
 import java.util.ArrayList;
 import java.util.List;
@@ -128,14 +127,14 @@ class UpdateTest extends SingleStoreFixture {
 
     @Test
     void doesNotWriteWhenFunctionExceedsDeadline() {
-        Deadline deadline = Deadline.after(SHORT_TIMEOUT.timeout().multipliedBy(2));
+        deadlines.expireAtRetryAfter(() -> false);
         Function<Optional<Bytes>, Bytes> slow =
                 value -> {
-                    await().until(deadline::isExpired);
+                    deadlines.expire();
                     return VALUE;
                 };
 
-        assertThatThrownBy(() -> shortTimeoutClient().cas().update(KEY, slow))
+        assertThatThrownBy(() -> db.cas().update(KEY, slow))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessageContaining("no time left");
         assertThat(store.cas).isEmpty();

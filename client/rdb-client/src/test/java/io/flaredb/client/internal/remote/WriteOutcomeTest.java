@@ -51,12 +51,12 @@ class WriteOutcomeTest extends SingleStoreFixture {
     void failsAsUnavailableWhenStoreIsUnreachable() {
         storeServer.stop();
 
-        assertThatThrownBy(() -> shortTimeoutClient().raw().put(KEY, VALUE))
+        assertThat(expired(() -> db.raw().put(KEY, VALUE)))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "store 1 at "
                                 + storeServer.address()
-                                + " cannot be reached: connection refused (gave up after 3 s)");
+                                + " cannot be reached: connection refused (gave up after 30 s)");
     }
 
     @ParameterizedTest
@@ -83,13 +83,13 @@ class WriteOutcomeTest extends SingleStoreFixture {
     void reportsUnknownOutcomeWhenEveryResponseIsLost() {
         store.fromNowOn(new Step.ApplyAndFail(Status.INTERNAL.withDescription("lost")));
 
-        assertThatThrownBy(() -> shortTimeoutClient().raw().put(KEY, VALUE))
+        assertThat(expired(() -> db.raw().put(KEY, VALUE)))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessage(
                         "the write was sent and may have happened, or may still happen: store 1"
                                 + " at "
                                 + storeServer.address()
-                                + " failed: INTERNAL: lost (gave up after 3 s)");
+                                + " failed: INTERNAL: lost (gave up after 30 s)");
     }
 
     @Test
@@ -106,6 +106,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
 
     @Test
     void reportsUnknownOutcomeWhenWriteTimesOut() {
+        db.raw().get(KEY); // opens the connection
         store.hangFromNowOn();
 
         assertThatThrownBy(() -> shortTimeoutClient().cas().put(KEY, 0, VALUE))
@@ -123,9 +124,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
         assertThat(store.streams).hasValue(0); // a large request would block or break the stream
 
         store.fromNowOn(new Step.Pushback());
-        assertUnavailable(
-                () -> shortTimeoutClient().raw().put(KEY, large),
-                "has no capacity for more requests");
+        assertUnavailable(() -> db.raw().put(KEY, large), "has no capacity for more requests");
     }
 
     @ParameterizedTest
@@ -147,8 +146,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
         placement.everythingOn(storeServer.address());
 
         assertUnavailable(
-                () -> shortTimeoutClient().raw().put(KEY, Bytes.wrap(new byte[valueBytes])),
-                "too many connections");
+                () -> db.raw().put(KEY, Bytes.wrap(new byte[valueBytes])), "too many connections");
     }
 
     @Test
@@ -179,7 +177,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
         placement.everythingOn(placementServer.address()); // it has no key-value service
 
         assertUnavailable(
-                () -> shortTimeoutClient().raw().put(KEY, VALUE),
+                () -> db.raw().put(KEY, VALUE),
                 placementServer.address(),
                 "is another kind of server");
     }

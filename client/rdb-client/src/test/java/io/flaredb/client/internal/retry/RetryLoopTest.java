@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.retry;
 
+import static io.flaredb.client.scripted.ScriptedDeadlines.gaveUp;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -124,7 +125,7 @@ class RetryLoopTest {
         assertThatThrownBy(retry.run(nearDeadline, failing(new RetryableException("busy")))::join)
                 .cause()
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("busy (gave up after 1 s)");
+                .hasMessageMatching(gaveUp("busy", "1 s"));
     }
 
     @Test
@@ -147,7 +148,7 @@ class RetryLoopTest {
         assertThatThrownBy(result::join)
                 .cause()
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("refused (gave up after 100 ms)");
+                .hasMessageMatching(gaveUp("refused", "100 ms"));
     }
 
     @Test
@@ -234,7 +235,7 @@ class RetryLoopTest {
 
     @Test
     void waitsForSupersededAttemptUntilDeadline() {
-        Deadline nearDeadline = Deadline.after(Duration.ofSeconds(1));
+        Deadline nearDeadline = Deadline.after(Duration.ofSeconds(19));
         CompletableFuture<String> slow = new CompletableFuture<>();
 
         CompletableFuture<String> result =

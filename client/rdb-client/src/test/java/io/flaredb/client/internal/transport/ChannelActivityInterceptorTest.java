@@ -5,11 +5,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.scripted.ReplicatedFixture;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.grpc.Context;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -46,37 +46,22 @@ class ChannelActivityInterceptorTest extends ReplicatedFixture {
         assertThat(placement.openedStreams).hasValue(1);
     }
 
-    /**
-     * Repeated on failure, because the client cannot distinguish a machine pause from an
-     * unresponsive store.
-     */
     @Test
     void keepsUsingResponsiveStoreWhenOneRequestIsSlow() {
         db.raw().put(KEY, VALUE);
-
-        await().atMost(LONG_TIMEOUT.timeout())
-                .untilAsserted(() -> {
-                    try (FlareDb client = connect(LONG_TIMEOUT)) {
-                        assertStaysWithTheStore(client);
-                    }
-                });
-    }
-
-    private void assertStaysWithTheStore(FlareDb client) {
-        client.raw().get(KEY);
-        int connections = storeServer.connections.get();
-        int calls = store.calls();
-        int callsElsewhere = second.calls() + third.calls();
+        // A pause cannot silence the store for the second half of this time.
+        deadlines.hedgeAfter(Duration.ofSeconds(5));
         store.then(new Step.ApplyAndHang());
-        CompletableFuture<Map<Bytes, Bytes>> slow = client.raw().async().batchGet(List.of(KEY));
-        await().until(() -> store.calls() > calls);
 
-        while (!slow.isDone()) { // it is hedged after a second
-            client.raw().put(KEY, VALUE);
-        }
+        CompletableFuture<Map<Bytes, Bytes>> slow = db.raw().async().batchGet(List.of(KEY));
+        await().until(() -> store.calls() > 1);
+        await().until(() -> {
+            db.raw().put(KEY, VALUE);
+            return slow.isDone();
+        });
 
         assertThat(slow.join()).containsEntry(KEY, VALUE);
-        assertThat(storeServer.connections).hasValue(connections);
-        assertThat(second.calls() + third.calls()).isEqualTo(callsElsewhere);
+        assertThat(storeServer.connections).hasValue(1);
+        assertThat(second.calls() + third.calls()).isZero();
     }
 }

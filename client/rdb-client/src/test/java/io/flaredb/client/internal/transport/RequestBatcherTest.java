@@ -175,6 +175,7 @@ class RequestBatcherTest {
 
     @Test
     void opensNewStreamAfterRequestTimesOut() {
+        get("a").join(); // opens the stream
         store.then(new Step.ApplyAndHang());
 
         CallFailedException failed = failure(put("a", SHORT_NANOS));
