@@ -4,14 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
-import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.factory.EmbeddedLoader;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -21,6 +22,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -54,16 +56,22 @@ class EmbeddedFlareDbTest {
 
     @Test
     void doesNotWriteWhenUpdateFunctionExceedsDeadline() {
-        FlareDbOptions shortTimeout = OPTIONS.withTimeout(Duration.ofSeconds(1));
-        try (FlareDb db = FlareDb.openEmbedded(dir, shortTimeout)) {
+        AtomicBoolean expired = new AtomicBoolean();
+        try (FlareDb db =
+                EmbeddedLoader.open(
+                        dir,
+                        OPTIONS,
+                        EmbeddedOptions.defaults(),
+                        timeout -> Deadline.after(timeout, expired::get))) {
             Function<Optional<Bytes>, Bytes> slow =
                     value -> {
-                        await().until(Deadline.after(shortTimeout.timeout())::isExpired);
+                        expired.set(true);
                         return VALUE;
                     };
             assertThatThrownBy(() -> db.cas().update(KEY, slow))
                     .isInstanceOf(UnavailableException.class)
                     .hasMessageContaining("no time left");
+            expired.set(false);
             assertThat(db.cas().get(KEY)).isEmpty();
         }
     }

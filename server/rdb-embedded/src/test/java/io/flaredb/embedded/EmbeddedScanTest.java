@@ -30,7 +30,9 @@ class EmbeddedScanTest {
         try (FlareDb db = FlareDb.openEmbedded(dir, ONE_MILLISECOND_TIMEOUT)) {
             assertThatThrownBy(() -> db.raw().scan(KeyRange.ALL, 10))
                     .isInstanceOf(UnavailableException.class)
-                    .hasMessage("the embedded store has not responded (gave up after 1 ms)");
+                    .hasMessageMatching(
+                            "the embedded store has not responded \\(gave up after 1 ms"
+                                    + "(; the client itself was paused or busy until .*)?\\)");
         }
     }
 }

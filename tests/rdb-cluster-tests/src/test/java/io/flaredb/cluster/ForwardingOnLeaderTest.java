@@ -3,15 +3,20 @@ package io.flaredb.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawScanRequest;
+import io.flaredb.server.StoreServer;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -48,6 +53,34 @@ class ForwardingOnLeaderTest extends ForwardingTest {
                 assertThat(kv.casBatch(batch.build()).hasSwapped()).isTrue();
             } finally {
                 channel.shutdownNow();
+            }
+        }
+    }
+
+    /** The call has no deadline, which a pause could let pass before the store responds. */
+    @Test
+    void reportsThatAWriteToAnUnavailableRegionHadNoEffect(@TempDir Path directory) {
+        LocalCluster lost = LocalCluster.start(directory);
+        try (StoreServer store =
+                StoreServer.start(
+                        directory.resolve("gateway"),
+                        HostAndPort.parse("127.0.0.1:0"),
+                        List.of(HostAndPort.parse(lost.placementAddress())),
+                        LocalCluster.DEFAULTS,
+                        unused -> {})) {
+            lost.close();
+            ManagedChannel toStore = channelTo(store.address().toString());
+            try {
+                StatusRuntimeException failure =
+                        failure(
+                                () ->
+                                        FlareKvGrpc.newBlockingStub(toStore)
+                                                .casIncrement(increment("a").build()),
+                                Status.Code.UNAVAILABLE);
+                assertThat(failure).hasMessageContaining("the request had no effect");
+                assertThat(trailer(failure, "grpc-retry-pushback-ms")).hasSize(1);
+            } finally {
+                toStore.shutdownNow();
             }
         }
     }

@@ -420,34 +420,6 @@ class ForwardingTest {
     }
 
     @Test
-    void reportsThatAWriteToAnUnavailableRegionHadNoEffect(@TempDir Path directory) {
-        LocalCluster lost = LocalCluster.start(directory);
-        try (StoreServer store =
-                StoreServer.start(
-                        directory.resolve("gateway"),
-                        HostAndPort.parse("127.0.0.1:0"),
-                        List.of(HostAndPort.parse(lost.placementAddress())),
-                        LocalCluster.DEFAULTS,
-                        unused -> {})) {
-            lost.close();
-            ManagedChannel toStore = channelTo(store.address().toString());
-            try {
-                StatusRuntimeException failure =
-                        failure(
-                                () ->
-                                        stub(toStore)
-                                                .withDeadlineAfter(Duration.ofSeconds(2))
-                                                .casIncrement(increment("a").build()),
-                                Status.Code.UNAVAILABLE);
-                assertThat(failure).hasMessageContaining("the request had no effect");
-                assertThat(trailer(failure, "grpc-retry-pushback-ms")).hasSize(1);
-            } finally {
-                toStore.shutdownNow();
-            }
-        }
-    }
-
-    @Test
     void appliesAWriteWithoutAnIdOnceIfItsResponseIsLost(@TempDir Path directory) throws Exception {
         // Too large for the batch stream, which the lossy proxy does not forward.
         var create =
@@ -603,7 +575,7 @@ class ForwardingTest {
         return request.build();
     }
 
-    private static CasIncrementRequest.Builder increment(String key) {
+    static CasIncrementRequest.Builder increment(String key) {
         return CasIncrementRequest.newBuilder().setKey(copyFromUtf8(key)).setDelta(1);
     }
 
@@ -619,7 +591,7 @@ class ForwardingTest {
                 .build();
     }
 
-    private static StatusRuntimeException failure(Runnable call, Status.Code expected) {
+    static StatusRuntimeException failure(Runnable call, Status.Code expected) {
         StatusRuntimeException failure =
                 catchThrowableOfType(StatusRuntimeException.class, call::run);
         assertThat(failure).isNotNull();
@@ -627,7 +599,7 @@ class ForwardingTest {
         return failure;
     }
 
-    private static List<String> trailer(StatusRuntimeException failure, String name) {
+    static List<String> trailer(StatusRuntimeException failure, String name) {
         Metadata trailers = Objects.requireNonNull(failure.getTrailers());
         String value = trailers.get(Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER));
         return value == null ? List.of() : List.of(value);
@@ -649,7 +621,7 @@ class ForwardingTest {
         return FlareKvGrpc.newBlockingStub(channel).withDeadlineAfter(TIMEOUT);
     }
 
-    private static ManagedChannel channelTo(String address) {
+    static ManagedChannel channelTo(String address) {
         return Grpc.newChannelBuilder(address, InsecureChannelCredentials.create()).build();
     }
 

@@ -22,6 +22,8 @@ import io.grpc.stub.ServerCalls;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.UnaryOperator;
@@ -38,6 +40,7 @@ final class LossyProxy implements AutoCloseable {
     private final AtomicReference<@Nullable Runnable> beforeDrop = new AtomicReference<>();
 
     private volatile boolean dropsAll;
+    private final Set<Class<?>> droppedTypes = ConcurrentHashMap.newKeySet();
     private final List<ResolveWriteRequest> resolutions = new CopyOnWriteArrayList<>();
 
     LossyProxy(String pdAddress, String storeAddress) throws IOException {
@@ -125,6 +128,11 @@ final class LossyProxy implements AutoCloseable {
                                         && method.regionError(response) == null));
     }
 
+    /** Returns how many types of response have been dropped. */
+    int droppedTypes() {
+        return droppedTypes.size();
+    }
+
     List<ResolveWriteRequest> resolutions() {
         return resolutions;
     }
@@ -135,6 +143,7 @@ final class LossyProxy implements AutoCloseable {
             action.run();
         }
         if (action != null || (applied && dropsAll)) {
+            droppedTypes.add(response.getClass());
             throw Status.UNAVAILABLE.withDescription("response dropped").asRuntimeException();
         }
         return response;

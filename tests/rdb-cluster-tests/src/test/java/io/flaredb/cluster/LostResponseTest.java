@@ -1,25 +1,29 @@
 package io.flaredb.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.factory.DefaultFlareDb;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
+import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -34,6 +38,7 @@ class LostResponseTest {
     private static final Bytes LARGE_VALUE = Bytes.wrap(new byte[64 * 1024]);
 
     @TempDir Path dataDir;
+    private final AtomicBoolean expired = new AtomicBoolean();
     private LocalCluster cluster;
     private FlareDb direct;
     private LossyProxy proxy;
@@ -87,7 +92,7 @@ class LostResponseTest {
     @Test
     void resolvesRangeDeletePutAndTransactionWhoseResponsesAreAllLost() {
         proxy.dropAllWriteResponses();
-        try (FlareDb db = FlareDb.connect(proxy.address(), FlareDbOptions.defaults())) {
+        try (FlareDb db = connectWithManualDeadlines()) {
             CompletableFuture<Void> deletion = db.raw().async().deleteRange(KeyRange.ALL);
             CompletableFuture<Long> put = db.cas().async().put(KEY, LARGE_VALUE);
             Bytes other = Bytes.utf8("other");
@@ -96,6 +101,8 @@ class LostResponseTest {
                         tx.put(other, LARGE_VALUE);
                         return tx.scan(new KeyRange(Bytes.EMPTY, KEY));
                     });
+
+            expireAfterLostResponses(deletion, put, transaction);
 
             assertThat(resolve(transaction)).isInstanceOf(WriteOutcome.Commit.class);
             assertThat(direct.cas().get(other)).contains(new VersionedValue(1, LARGE_VALUE));
@@ -111,9 +118,11 @@ class LostResponseTest {
         LeaseId revoked = direct.leases().grantUnmanaged(Duration.ofHours(1));
         direct.cas().put(KEY, VALUE, Expiry.lease(revoked));
         proxy.dropAllWriteResponses();
-        try (FlareDb db = FlareDb.connect(proxy.address(), FlareDbOptions.defaults())) {
+        try (FlareDb db = connectWithManualDeadlines()) {
             CompletableFuture<Lease> grant = db.leases().async().grant(Duration.ofHours(1));
             CompletableFuture<Void> revocation = db.leases().async().revoke(revoked);
+
+            expireAfterLostResponses(grant, revocation);
 
             assertThat(resolve(grant))
                     .isInstanceOfSatisfying(
@@ -123,6 +132,21 @@ class LostResponseTest {
             assertThat(resolve(revocation)).isEqualTo(new WriteOutcome.Written());
         }
         assertThat(direct.cas().get(KEY)).isEmpty();
+    }
+
+    private FlareDb connectWithManualDeadlines() {
+        return DefaultFlareDb.connect(
+                proxy.address(),
+                LocalCluster.CLIENT_OPTIONS,
+                timeout -> Deadline.after(timeout, expired::get));
+    }
+
+    /** Lets writes of different types reach their deadlines after the store has applied them. */
+    private void expireAfterLostResponses(CompletableFuture<?>... writes) {
+        await().until(() -> proxy.droppedTypes() == writes.length);
+        expired.set(true);
+        await().until(() -> Stream.of(writes).allMatch(CompletableFuture::isDone));
+        expired.set(false);
     }
 
     private static WriteOutcome resolve(CompletableFuture<?> write) {

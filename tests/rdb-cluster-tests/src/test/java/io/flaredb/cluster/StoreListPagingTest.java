@@ -31,7 +31,8 @@ class StoreListPagingTest {
                 GrpcPdClient pd =
                         new GrpcPdClient(
                                 List.of(server.address()), InsecureChannelCredentials.create());
-                FlareDb db = FlareDb.connect(server.address().toString())) {
+                FlareDb db =
+                        FlareDb.connect(server.address().toString(), LocalCluster.CLIENT_OPTIONS)) {
             for (int i = 1; i <= STORES; i++) {
                 pd.register(
                         RegisterStoreRequest.newBuilder()

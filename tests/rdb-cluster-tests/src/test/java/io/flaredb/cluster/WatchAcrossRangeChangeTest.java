@@ -50,7 +50,7 @@ class WatchAcrossRangeChangeTest {
     @BeforeEach
     void start(@TempDir Path dir) {
         cluster = LocalCluster.start(dir);
-        db = FlareDb.connect(cluster.placementAddress());
+        db = FlareDb.connect(cluster.placementAddress(), LocalCluster.CLIENT_OPTIONS);
     }
 
     @AfterEach
@@ -210,7 +210,7 @@ class WatchAcrossRangeChangeTest {
                                 .withWatchLimits(WatchLimits.DEFAULT.withHistoryBytes(64 << 10))
                                 .withEnvironment(
                                         ServerEnvironment.DEFAULT.withMeterRegistry(meters)));
-        db = FlareDb.connect(cluster.placementAddress());
+        db = FlareDb.connect(cluster.placementAddress(), LocalCluster.CLIENT_OPTIONS);
         db.cluster().splitRegion(M);
         db.cluster().splitRegion(X);
         WatchCursor trimmed = cursor();

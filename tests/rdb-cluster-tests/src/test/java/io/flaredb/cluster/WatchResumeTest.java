@@ -111,15 +111,21 @@ class WatchResumeTest {
                         task -> Thread.ofPlatform().start(task));
 
         RegionInfo region = db.cluster().regions().getFirst();
-        db.cluster()
-                .stores()
-                .forEach(store -> db.cluster().transferLeader(region.id(), store.id()));
+        db.cluster().stores().forEach(store -> moveLeader(db, region.id(), store.id()));
         stop.set(true);
 
         for (long value = 1; value <= await(lastValue); value++) {
             assertThat(recorder.take(1)).containsExactly("put k=" + value);
         }
         await(recorder.reconnected);
+    }
+
+    /** An election can interrupt a transfer. */
+    private static void moveLeader(FlareDb db, long regionId, long storeId) {
+        Awaitility.await()
+                .pollDelay(Duration.ZERO)
+                .ignoreExceptions()
+                .untilAsserted(() -> db.cluster().transferLeader(regionId, storeId));
     }
 
     @Test

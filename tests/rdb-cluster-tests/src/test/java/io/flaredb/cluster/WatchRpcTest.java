@@ -116,9 +116,12 @@ class WatchRpcTest {
                         .build();
     }
 
+    /** Restarts the gateway, which would otherwise count a cancelled watch for a moment. */
     @AfterEach
-    void disconnect() {
+    void reset() {
         channel.shutdownNow();
+        gateway.close();
+        startGateway();
         db.cas().deleteRange(KeyRange.ALL);
     }
 
@@ -229,7 +232,7 @@ class WatchRpcTest {
         IntStream.range(0, LIMITS.maxWatches()).forEach(unused -> watch(ALL));
         assertFails(ALL, "FAILED_PRECONDITION: too many watches");
 
-        disconnect();
+        channel.shutdownNow();
         connect();
 
         await().atMost(TIMEOUT).ignoreExceptions().until(() -> watch(ALL) != null);

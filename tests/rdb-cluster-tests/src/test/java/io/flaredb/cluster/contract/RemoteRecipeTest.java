@@ -291,7 +291,7 @@ class RemoteRecipeTest extends RecipeContract {
     void registrationKeepsItsKeyThroughAnOutageThatIsLongerThanItsTtl() {
         Bytes key = utf8("instances/outage");
         try (Registration registration =
-                otherClient().recipes().register(key, utf8("a"), Duration.ofSeconds(4))) {
+                otherClient().recipes().register(key, utf8("a"), Duration.ofSeconds(6))) {
             VersionedValue written = db.cas().get(key).orElseThrow();
 
             cluster.restart(() -> awaitTrue(() -> !registration.isRegistered()));

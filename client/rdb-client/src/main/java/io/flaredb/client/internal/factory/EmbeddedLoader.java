@@ -8,8 +8,10 @@ import io.flaredb.client.internal.spi.EmbeddedProvider;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Optional;
 import java.util.ServiceLoader;
+import java.util.function.Function;
 
 /**
  * Loads the optional {@code rdb-embedded} module, which requires a newer Java version than the
@@ -21,10 +23,20 @@ public final class EmbeddedLoader {
     private EmbeddedLoader() {}
 
     public static FlareDb open(Path dataDir, FlareDbOptions options, EmbeddedOptions store) {
+        return open(dataDir, options, store, Deadline::after);
+    }
+
+    /** Like the other overload, but lets a test create the deadline of each operation. */
+    public static FlareDb open(
+            Path dataDir,
+            FlareDbOptions options,
+            EmbeddedOptions store,
+            Function<Duration, Deadline> deadlines) {
         return open(
                 dataDir,
                 options,
                 store,
+                deadlines,
                 Runtime.version().feature(),
                 FlareDb.class.getClassLoader());
     }
@@ -33,6 +45,7 @@ public final class EmbeddedLoader {
             Path dataDir,
             FlareDbOptions options,
             EmbeddedOptions store,
+            Function<Duration, Deadline> deadlines,
             int javaVersion,
             ClassLoader classLoader) {
         if (javaVersion < MIN_JAVA_VERSION) { // check first, because its classes would fail to load
@@ -53,6 +66,6 @@ public final class EmbeddedLoader {
                 Timer::new,
                 timer -> provider.get().open(dataDir, store, timer),
                 GuardedMetrics.install(options),
-                Deadline::after);
+                deadlines);
     }
 }

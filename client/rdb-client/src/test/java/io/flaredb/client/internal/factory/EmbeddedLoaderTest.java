@@ -7,6 +7,7 @@ import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.net.flow.Deadline;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -30,6 +31,7 @@ class EmbeddedLoaderTest {
                                 dataDir,
                                 FlareDbOptions.defaults(),
                                 EmbeddedOptions.defaults(),
+                                Deadline::after,
                                 17,
                                 getClass().getClassLoader()))
                 .isInstanceOf(RequestRejectedException.class)
