@@ -124,7 +124,7 @@ public final class RemoteBackend implements Backend {
         this.retry = new RetryLoop(timer, metrics, threads::tryAcquireRetry);
         this.renewalRetry = new RetryLoop(timer, metrics, threads::tryAcquireCoordinationRetry);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
-        StoreHealth health = new StoreHealth();
+        StoreHealth health = new StoreHealth(System::nanoTime);
         RegionLocator locator = new RegionLocator(placement, health);
         StoreRpcClient stores = new StoreRpcClient(channels, locator, health, timer);
         RegionRequestSender regions = new RegionRequestSender(locator, stores, retry);

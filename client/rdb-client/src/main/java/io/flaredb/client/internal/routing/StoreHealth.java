@@ -3,6 +3,7 @@ package io.flaredb.client.internal.routing;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 
 /**
  * Tracks suspect stores: those that recently failed to respond, or lacked a replica of a specific
@@ -29,8 +30,13 @@ public final class StoreHealth {
 
     private static final int UNRESPONSIVE_DIVISOR = 4; // at most this fraction of the timeout
 
-    // based on System.nanoTime
+    private final LongSupplier clock;
     private final Map<Suspect, Long> untilNanos = new ConcurrentHashMap<>();
+
+    /** Creates a tracker that reads nanoseconds from a monotonic clock. */
+    public StoreHealth(LongSupplier clock) {
+        this.clock = clock;
+    }
 
     /**
      * Marks a store as suspect after a failed call.
@@ -63,7 +69,7 @@ public final class StoreHealth {
     }
 
     private void add(long storeId, long regionId, long nanos) {
-        long now = System.nanoTime();
+        long now = clock.getAsLong();
         untilNanos.values().removeIf(until -> until - now <= 0); // keeps the map bounded
         untilNanos.merge(new Suspect(storeId, regionId), now + nanos, (a, b) -> a - b > 0 ? a : b);
     }
@@ -85,6 +91,6 @@ public final class StoreHealth {
 
     private boolean isSuspect(Suspect suspect) {
         Long until = untilNanos.get(suspect);
-        return until != null && until - System.nanoTime() > 0;
+        return until != null && until - clock.getAsLong() > 0;
     }
 }

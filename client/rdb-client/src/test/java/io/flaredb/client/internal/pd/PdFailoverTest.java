@@ -5,7 +5,6 @@ import static io.flaredb.client.scripted.SingleStoreFixture.LONG_TIMEOUT;
 import static io.flaredb.client.scripted.SingleStoreFixture.VALUE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
@@ -23,13 +22,10 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
-import io.grpc.Context;
 import io.grpc.InsecureChannelCredentials;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -227,30 +223,29 @@ class PdFailoverTest {
 
     @Test
     void probesMembersOnlyUntilTheDeadline() {
-        Duration timeout = Duration.ofMillis(300);
-        List<Long> probeMillis = new CopyOnWriteArrayList<>();
         List<HostAndPort> leader = List.of(HostAndPort.parseReachable(address(0)));
-        members.get(1).hangs =
-                () ->
-                        probeMillis.add(
-                                Context.current()
-                                        .getDeadline()
-                                        .timeRemaining(TimeUnit.MILLISECONDS));
+        AtomicBoolean expired = new AtomicBoolean();
+        Deadline deadline = Deadline.after(LONG_TIMEOUT.timeout(), expired::get);
+
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
-            await().atMost(LONG_TIMEOUT.timeout())
-                    .ignoreExceptions()
-                    .until(() -> {
-                        // A new client knows only the leader, so its search asks no other member.
-                        try (Timer own = new Timer(timer)) {
-                            new PlacementClient(leader, channels, new RetryLoop(own), own)
-                                    .unreachableMembers(Deadline.after(timeout))
-                                    .join();
-                        }
-                        return !probeMillis.isEmpty();
-                    });
-        }
+            PlacementClient client =
+                    new PlacementClient(leader, channels, new RetryLoop(timer), timer);
+            client.route(KEY, deadline).join(); // finds the leader
+            members.get(0).hangs =
+                    () -> {
+                        expired.set(true); // while the leader lists the members
+                        return false;
+                    };
 
-        assertThat(probeMillis).anyMatch(millis -> millis <= timeout.toMillis());
+            // Both members would respond to a probe that had any time.
+            assertThat(
+                            client.unreachableMembers(
+                                            deadline.withMinAttemptNanos(deadline::timeoutNanos))
+                                    .join())
+                    .containsExactly(
+                            "PD member 2 at " + address(1) + " does not respond",
+                            "PD member 3 at " + address(2) + " does not respond");
+        }
     }
 }

@@ -207,7 +207,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry, timer);
             driver.clusterId(Deadline.after(Duration.ofSeconds(30))).join();
-            RegionLocator locator = new RegionLocator(driver, new StoreHealth());
+            RegionLocator locator = new RegionLocator(driver, new StoreHealth(System::nanoTime));
             placement.hangs = () -> true;
 
             locator.find(KEY, deadlines.after(Duration.ofDays(1)));

@@ -27,6 +27,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -76,22 +77,23 @@ class SlowStoreTest extends ReplicatedFixture {
 
     @Test
     void slowPlacementDriverKeepsItsConnection() {
+        AtomicInteger calls = new AtomicInteger();
         var slow =
                 new PlacementDriverGrpc.PlacementDriverImplBase() {
                     @Override
                     public void getClusterInfo(
                             GetClusterInfoRequest request,
-                            StreamObserver<GetClusterInfoResponse> out) {}
+                            StreamObserver<GetClusterInfoResponse> out) {
+                        calls.incrementAndGet();
+                    }
                 };
         // No pause lasts from the probe, after half of this time, until the timeout.
-        deadlines.hedgeAfter(Duration.ofSeconds(5));
+        deadlines.hedgeAfter(Duration.ofMillis(4_500));
         try (ScriptedServer server = ScriptedServer.start(slow, leadership);
                 FlareDb client = deadlines.connect(server.address(), LONG_TIMEOUT)) {
             var unused = client.raw().async().get(KEY);
-            await().until(() -> leadership.probes.get() > 0);
-            deadlines.hedge(); // the second attempt probes sooner
 
-            await().until(() -> leadership.probes.get() > 1 || server.connections.get() > 1);
+            await().until(() -> calls.get() > 1); // the first call has timed out
 
             assertThat(server.connections).hasValue(1);
         }
