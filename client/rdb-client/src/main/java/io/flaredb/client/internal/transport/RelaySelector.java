@@ -8,6 +8,7 @@ import io.flaredb.proto.tunnel.CheckRouteRequest;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.grpc.Channel;
+import io.grpc.Status;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -76,6 +77,12 @@ public final class RelaySelector {
     /** An address at which a server has responded directly. */
     private record Relay(HostAndPort address, boolean misrouted) {}
 
+    private enum ProbeResult {
+        WORKS,
+        FAILED,
+        TIMED_OUT
+    }
+
     private static final class ServerRoute {
         final HostAndPort address;
         final HeadStart headStart = new HeadStart(System::nanoTime);
@@ -84,6 +91,9 @@ public final class RelaySelector {
         CompletableFuture<Void> search = CompletableFuture.completedFuture(null);
         long nextSearchNanos = changedNanos;
         int failedSearches; // consecutive
+
+        /** A timeout does not end this, because the client itself may have been paused. */
+        volatile boolean awaitsProbeResults;
 
         ServerRoute(HostAndPort address) {
             this.address = address;
@@ -247,6 +257,9 @@ public final class RelaySelector {
         if (!candidates.isEmpty() && (!needsPermit || tryAcquirePermit())) {
             Search search = new Search(route, candidates);
             route.search = search.ended;
+            if (route.failedSearches == 0) {
+                route.awaitsProbeResults = true;
+            }
             if (needsPermit) {
                 search.settled.thenRun(searchPermits::release);
             }
@@ -274,7 +287,7 @@ public final class RelaySelector {
     /** Returns whether a failure may have come from a route that is being replaced. */
     synchronized boolean isUndecided(HostAndPort address) {
         ServerRoute route = route(address);
-        return (!route.search.isDone() && route.failedSearches == 0)
+        return route.awaitsProbeResults
                 || (route.relay != null
                         && System.nanoTime() - route.changedNanos < SEARCH_BACKOFF_NANOS);
     }
@@ -310,8 +323,8 @@ public final class RelaySelector {
                                 route,
                                 null,
                                 false,
-                                works -> {
-                                    if (works) {
+                                result -> {
+                                    if (result == ProbeResult.WORKS) {
                                         change(route, null);
                                     } else if (!isRemoved(route)) {
                                         probeDirectRouteLater(route);
@@ -324,7 +337,7 @@ public final class RelaySelector {
             ServerRoute route,
             @Nullable HostAndPort relay,
             boolean reuse,
-            Consumer<Boolean> works) {
+            Consumer<ProbeResult> onResult) {
         Channel relayChannel = reuse && relay != null ? relayPool.directChannel(relay) : null;
         long startNanos = System.nanoTime();
         Futures.started(() -> probePool.probe(route.address, relay, relayChannel))
@@ -333,7 +346,12 @@ public final class RelaySelector {
                     if (responded) {
                         route.headStart.recordProbe(System.nanoTime() - startNanos);
                     }
-                    after(0, () -> works.accept(responded));
+                    boolean timedOut =
+                            error != null
+                                    && Futures.unwrap(error) instanceof CallFailedException failed
+                                    && failed.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
+                    ProbeResult failure = timedOut ? ProbeResult.TIMED_OUT : ProbeResult.FAILED;
+                    after(0, () -> onResult.accept(responded ? ProbeResult.WORKS : failure));
                 });
     }
 
@@ -383,6 +401,7 @@ public final class RelaySelector {
         private boolean presentFailed;
         private boolean relaysProbed;
         private int failedRelays;
+        private boolean hasDefiniteFailure;
         private @Nullable Relay workingRelay;
 
         Search(ServerRoute route, List<Relay> candidates) {
@@ -397,8 +416,8 @@ public final class RelaySelector {
                     route,
                     present,
                     false,
-                    works -> {
-                        if (works) {
+                    result -> {
+                        if (result == ProbeResult.WORKS) {
                             presentWorks = true;
                             end(true);
                         } else {
@@ -433,16 +452,26 @@ public final class RelaySelector {
                         route,
                         relay.address(),
                         reuse,
-                        works -> {
-                            if (works) {
+                        result -> {
+                            if (result == ProbeResult.WORKS) {
                                 workingRelay = relay;
                                 reorder(relay, true);
                                 // After a pause, a server responds on all routes at once.
                                 after(presentFailed ? 0 : HeadStart.MIN_NANOS, () -> select(relay));
-                            } else if (++failedRelays == candidates.size()) {
-                                end(false);
+                            } else {
+                                onRelayFailed(result);
                             }
                         });
+            }
+        }
+
+        private void onRelayFailed(ProbeResult result) {
+            hasDefiniteFailure |= result == ProbeResult.FAILED;
+            if (++failedRelays == candidates.size()) {
+                if (hasDefiniteFailure) {
+                    route.awaitsProbeResults = false;
+                }
+                end(false);
             }
         }
 
@@ -455,6 +484,7 @@ public final class RelaySelector {
 
         void end(boolean found) {
             if (found) {
+                route.awaitsProbeResults = false;
                 settled.complete(null);
             }
             if (ended.isDone()) {

@@ -7,6 +7,7 @@ import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.Attributes;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -14,7 +15,9 @@ import io.grpc.Server;
 import io.grpc.ServerTransportFilter;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -138,6 +141,35 @@ class ChannelPoolTest {
             } finally {
                 resume.complete(true); // closing the timer may run the blocking action
             }
+        }
+    }
+
+    /** A failed handshake is final once the route is decided, although a relay may still work. */
+    @Test
+    void routeStaysUndecidedAfterASearchTimesOutUntilARelayFails() throws Exception {
+        HostAndPort server = new HostAndPort("127.0.0.2", 1);
+        try (Timer timer = new Timer("test");
+                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            RelaySelector routes =
+                    RelaySelector.install(
+                            new RelaySelector.Pools(
+                                    channels, channels, List.of(channels), new Semaphore(1)),
+                            List.of(PRESENT),
+                            /* endpointsOnly= */ false,
+                            () -> 0,
+                            ClientMetrics.NONE,
+                            timer);
+            try (ServerSocket silent =
+                    new ServerSocket(PortAllocator.port(), 50, InetAddress.getLoopbackAddress())) {
+                routes.addRelay(
+                        new HostAndPort("127.0.0.1", silent.getLocalPort()),
+                        CheckRouteResponse.getDefaultInstance());
+
+                assertThat(routes.search(server).get()).isFalse();
+
+                assertThat(routes.isUndecided(server)).isTrue();
+            }
+            await().until(() -> !routes.search(server).get() && !routes.isUndecided(server));
         }
     }
 }
