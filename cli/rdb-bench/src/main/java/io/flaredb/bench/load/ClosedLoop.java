@@ -32,7 +32,7 @@ final class ClosedLoop implements LoadLoop {
     /** Iterates while operations complete synchronously; recursing would overflow the stack. */
     private void run(Slot slot) {
         while (running) {
-            long startNanos = System.nanoTime();
+            long startNanos = measurement.nanoTime();
             CompletableFuture<OperationResult> operation = slot.begin();
             if (!operation.isDone()) {
                 var unused =
@@ -57,7 +57,7 @@ final class ClosedLoop implements LoadLoop {
 
     @Override
     public void measure(long endNanos) {
-        measurement.begin(System.nanoTime());
+        measurement.begin(measurement.nanoTime());
     }
 
     /** Returns whether the loop has stopped starting operations. */

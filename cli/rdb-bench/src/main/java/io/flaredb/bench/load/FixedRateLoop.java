@@ -44,11 +44,11 @@ final class FixedRateLoop implements LoadLoop {
         this.measurement = measurement;
         this.free = new ArrayBlockingQueue<>(slots.size(), false, slots);
         this.pacer = new Thread(this::pace, "bench-pacer");
-        this.schedule = schedule(System.nanoTime() + WARM_UP_NANOS);
+        this.schedule = schedule(measurement.nanoTime() + WARM_UP_NANOS);
     }
 
     private Schedule schedule(long endNanos) {
-        return new Schedule(System.nanoTime() + START_DELAY_NANOS, endNanos, perSecond);
+        return new Schedule(measurement.nanoTime() + START_DELAY_NANOS, endNanos, perSecond);
     }
 
     @Override
@@ -63,7 +63,7 @@ final class FixedRateLoop implements LoadLoop {
             long operations = current.operations();
             while (running
                     && nextNumber < operations
-                    && current.endNanos() + GRACE_NANOS > System.nanoTime()) {
+                    && current.endNanos() + GRACE_NANOS > measurement.nanoTime()) {
                 if (!schedule.equals(current)) {
                     // The measurement has started. Drop the warm-up's backlog.
                     current = schedule;
@@ -71,7 +71,7 @@ final class FixedRateLoop implements LoadLoop {
                     nextNumber = 0;
                 }
                 long startNanos = current.startNanos(nextNumber);
-                long leftNanos = startNanos - System.nanoTime();
+                long leftNanos = startNanos - measurement.nanoTime();
                 if (leftNanos > 0) {
                     Sleeper.forNanos(Math.min(leftNanos, POLL_NANOS));
                 } else {
@@ -111,7 +111,7 @@ final class FixedRateLoop implements LoadLoop {
     @Override
     public void measure(long endNanos) {
         schedule = schedule(endNanos);
-        measurement.begin(System.nanoTime());
+        measurement.begin(measurement.nanoTime());
     }
 
     /** Returns whether the loop has stopped starting operations. */
@@ -122,7 +122,7 @@ final class FixedRateLoop implements LoadLoop {
     @Override
     public void end() throws InterruptedException {
         measurement.end();
-        if (schedule.endNanos() > System.nanoTime()) {
+        if (schedule.endNanos() > measurement.nanoTime()) {
             running = false; // Stopped early; otherwise the pacer exits by itself.
         }
         pacer.join();

@@ -10,7 +10,7 @@ sealed interface LoadLoop permits ClosedLoop, FixedRateLoop {
     /**
      * Ends the warm-up and starts the measurement.
      *
-     * @param endNanos the end of the measurement, as a {@link System#nanoTime()} value
+     * @param endNanos the end of the measurement, as a {@link Measurement#nanoTime()} value
      */
     void measure(long endNanos);
 

@@ -70,6 +70,15 @@ public final class LoadRunner {
      */
     public LoadResult run(List<Target> clients, LoadOptions options, ProgressListener progress)
             throws InterruptedException {
+        return run(clients, options, progress, new Measurement(clients.size(), System::nanoTime));
+    }
+
+    LoadResult run(
+            List<Target> clients,
+            LoadOptions options,
+            ProgressListener progress,
+            Measurement measurement)
+            throws InterruptedException {
         Workload workload = options.workload();
         if (options.inFlight() > set.keys()) {
             throw new IllegalArgumentException(
@@ -81,7 +90,6 @@ public final class LoadRunner {
         }
         progress.preparing(workload);
         preloader.prepare(workload, progress);
-        Measurement measurement = new Measurement(clients.size());
         try (CoordinationLoad coordination = new CoordinationLoad()) {
             coordination.open(clients, options, set.watchers());
             LoadLoop loop = loop(clients, options, coordination, measurement);
@@ -123,18 +131,18 @@ public final class LoadRunner {
         SteadyStateDetector steady = new SteadyStateDetector(STEADY_SPAN);
         Duration warmedUp = warmUp(options, measurement, steady, progress);
         CpuTime cpuBefore = CpuTime.read(servers);
-        long startNanos = System.nanoTime();
+        long startNanos = measurement.nanoTime();
         long endNanos = startNanos + options.duration().toNanos();
         loop.measure(endNanos);
         long windowNanos = Math.min(WINDOW.toNanos(), options.duration().toNanos() / MIN_WINDOWS);
-        for (long now = startNanos; now < endNanos; now = System.nanoTime()) {
-            Sleeper.until(
-                    startNanos + windowEnd(now - startNanos, windowNanos, endNanos - startNanos));
-            Window window = measurement.endWindow(System.nanoTime());
+        for (long now = startNanos; now < endNanos; now = measurement.nanoTime()) {
+            long windowEnd = windowEnd(now - startNanos, windowNanos, endNanos - startNanos);
+            Sleeper.until(System.nanoTime() + startNanos + windowEnd - now);
+            Window window = measurement.endWindow(measurement.nanoTime());
             progress.running(options, true, window.end(), window.perSecond());
         }
         CpuTime cpu = CpuTime.read(servers).since(cpuBefore);
-        Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
+        Duration elapsed = Duration.ofNanos(measurement.nanoTime() - startNanos);
         loop.end();
         return measurement.result(
                 options, warmedUp, steady.isSteady(), elapsed, cpu, loop.notSentNanos());
@@ -157,17 +165,17 @@ public final class LoadRunner {
             SteadyStateDetector steady,
             ProgressListener progress)
             throws InterruptedException {
-        long startNanos = System.nanoTime();
+        long startNanos = measurement.nanoTime();
         long minNanos = options.warmUp().atLeast().toNanos();
         long maxNanos = options.warmUp().atMost().toNanos();
         measurement.begin(startNanos);
         long elapsedNanos = 0;
         while (elapsedNanos < minNanos || (elapsedNanos < maxNanos && !steady.isSteady())) {
             long left = maxNanos - elapsedNanos;
-            Sleeper.until(startNanos + elapsedNanos + Math.min(WINDOW.toNanos(), left));
-            Window window = measurement.endWindow(System.nanoTime());
+            Sleeper.until(System.nanoTime() + Math.min(WINDOW.toNanos(), left));
+            Window window = measurement.endWindow(measurement.nanoTime());
             steady.add(window.perSecond());
-            elapsedNanos = System.nanoTime() - startNanos;
+            elapsedNanos = measurement.nanoTime() - startNanos;
             progress.running(options, false, Duration.ofNanos(elapsedNanos), window.perSecond());
         }
         return Duration.ofNanos(elapsedNanos);

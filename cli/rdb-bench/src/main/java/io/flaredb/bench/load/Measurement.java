@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.LongSupplier;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.HdrHistogram.Histogram;
@@ -35,6 +36,7 @@ final class Measurement {
      */
     private final List<Recorder> latencies;
 
+    private final LongSupplier clock;
     private final LongAdder conflicts = new LongAdder();
     private final LongAdder failures = new LongAdder();
     private final LongAdder late = new LongAdder();
@@ -48,11 +50,18 @@ final class Measurement {
     private long windowStartNanos;
     private long windowConflicts;
 
-    Measurement(int clients) {
+    /** Creates a measurement whose clock counts nanoseconds from an arbitrary origin. */
+    Measurement(int clients, LongSupplier clock) {
+        this.clock = clock;
         this.latencies =
                 Stream.generate(() -> new Recorder(MAX_LATENCY_NANOS, DIGITS))
                         .limit(Math.min(clients, Runtime.getRuntime().availableProcessors()))
                         .toList();
+    }
+
+    /** Reads the clock of the load. Any thread may call it. */
+    long nanoTime() {
+        return clock.getAsLong();
     }
 
     /**
@@ -75,7 +84,7 @@ final class Measurement {
             }
             latencies
                     .get(slot.client() % latencies.size())
-                    .recordValue(recordable(System.nanoTime() - startNanos));
+                    .recordValue(recordable(nanoTime() - startNanos));
         } else {
             failures.increment();
             if (firstFailure.get() == null) {

@@ -8,7 +8,8 @@ import java.util.concurrent.TimeUnit;
  * <p>Latency is measured from these times. Measuring from the actual start would omit the delay
  * that a slow response causes for the operations behind it (coordinated omission).
  *
- * @param originNanos the start time of the first operation, as a {@link System#nanoTime()} value
+ * @param originNanos the start time of the first operation, as a {@link Measurement#nanoTime()}
+ *     value
  * @param endNanos the exclusive end of the schedule
  * @param perSecond the rate, at least 1
  */

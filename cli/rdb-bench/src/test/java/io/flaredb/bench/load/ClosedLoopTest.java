@@ -33,7 +33,7 @@ class ClosedLoopTest {
                     Duration.ofSeconds(1));
 
     private final List<ManualTarget> clients = List.of(new ManualTarget(), new ManualTarget());
-    private final Measurement measurement = new Measurement(clients.size());
+    private final Measurement measurement = new Measurement(clients.size(), System::nanoTime);
     private final ClosedLoop loop =
             new ClosedLoop(
                     IntStream.range(0, IN_FLIGHT)
@@ -82,7 +82,8 @@ class ClosedLoopTest {
         loop.start();
         await().atMost(DEADLINE).until(() -> begun() == IN_FLIGHT);
         loop.measure(System.nanoTime());
-        CompletableFuture<Void> end = CompletableFuture.runAsync(this::end);
+        CompletableFuture<Void> end =
+                CompletableFuture.runAsync(this::end, Thread.ofPlatform()::start);
         await().atMost(DEADLINE).until(loop::isOver);
         clients.forEach(complete);
         end.get(DEADLINE.toSeconds(), TimeUnit.SECONDS);

@@ -7,21 +7,19 @@ import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 @Timeout(60)
 class FixedRateLoopTest {
-    private static final Duration DEADLINE = Duration.ofSeconds(30);
     private static final KeySpace KEYS = new KeySpace(new DataSet(100, 4, 8, 1));
     private static final LoadOptions OPTIONS =
             new LoadOptions(
@@ -32,73 +30,85 @@ class FixedRateLoopTest {
                     Duration.ofSeconds(1));
 
     private final ManualTarget target = new ManualTarget();
-    private final Measurement measurement = new Measurement(1);
-
-    // The tests call measure() before start(), so that no warm-up operation occupies a slot.
+    private final AtomicLong nanos = new AtomicLong();
+    private final Measurement measurement = new Measurement(1, nanos::get);
 
     @Test
     void stallAddsLatencyToEveryOperationThatWasDue() throws Exception {
-        FixedRateLoop loop = loop(2, 1_000);
-        long start = System.nanoTime();
-        loop.measure(start + TimeUnit.MILLISECONDS.toNanos(400));
-        loop.start();
+        FixedRateLoop loop = startForMillis(2, 400);
+
         // Two operations are in flight. The others that are due are queued, not dropped.
-        await().atMost(DEADLINE).until(() -> System.nanoTime() - start > 200_000_000);
-        assertThat(target.begun()).isLessThanOrEqualTo(2);
+        setMillis(200);
+        await().until(() -> target.begun() == 2);
         target.release();
+        await().until(() -> target.begun() == 196);
+        setMillis(400);
         loop.end();
 
         LoadResult result = result(loop);
-        // All 400 operations, minus the start delay, are accounted for regardless of timing.
-        assertThat(result.operations() + result.late() + result.notSent()).isBetween(300L, 400L);
-        // The first quarter of the operations waited at least 100 ms.
+        assertThat(result.operations() + result.late()).isEqualTo(395);
+        assertThat(result.notSent()).isZero();
         assertThat(result.latencies().p90()).isGreaterThan(Duration.ofMillis(100));
     }
 
     @Test
     void recordsQueueingTimeOfUnsentOperations() throws Exception {
-        FixedRateLoop loop = loop(1, 1_000);
-        loop.measure(System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(200));
-        loop.start();
-        await().atMost(DEADLINE).until(() -> target.begun() == 1 && loop.isOver());
-        CompletableFuture<Void> end = CompletableFuture.runAsync(() -> end(loop));
-        assertThat(end).isNotDone(); // It waits for the in-flight operation.
-        target.release();
-        end.get(DEADLINE.toSeconds(), TimeUnit.SECONDS);
+        FixedRateLoop loop = startForMillis(1, 200);
 
-        LoadResult result = result(loop);
-        assertThat(result.notSent()).isBetween(150L, 200L);
-        assertThat(loop.notSentNanos().max().orElse(0)).isBetween(150_000_000L, 200_000_000L);
+        endWithOneOperationInFlight(loop);
+
+        assertThat(result(loop).notSent()).isEqualTo(194);
+        assertThat(loop.notSentNanos().max()).hasValue(194_000_000);
     }
 
     @Test
     void excludesLateResponseFromThroughput() throws Exception {
-        FixedRateLoop loop = loop(1, 1_000);
-        loop.measure(System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(200));
-        loop.start();
-        await().atMost(DEADLINE).until(() -> target.begun() == 1 && loop.isOver());
-        Thread end = Thread.ofPlatform().start(() -> end(loop));
-        await().atMost(DEADLINE).until(() -> end.getState() == Thread.State.WAITING);
-        target.release();
-        assertThat(end.join(DEADLINE)).isTrue();
+        FixedRateLoop loop = startForMillis(1, 200);
+
+        endWithOneOperationInFlight(loop);
 
         LoadResult result = result(loop);
         assertThat(result.operations()).isZero();
         assertThat(result.late()).isEqualTo(1);
-        assertThat(result.latencies().max()).isGreaterThan(Duration.ofMillis(100));
+        assertThat(result.latencies().max()).isGreaterThan(Duration.ofMillis(290));
     }
 
     @Test
     void countsUnsupportedOperationAsFailure() throws Exception {
-        LoadRunner runner = new LoadRunner(target, new DataSet(100, 4, 8, 1));
-        LoadOptions timestamps =
-                new LoadOptions(Workload.TSO, 1, 1_000, OPTIONS.warmUp(), OPTIONS.duration());
+        FixedRateLoop loop = loop(Workload.TSO, 1);
+        loop.measure(TimeUnit.MILLISECONDS.toNanos(10));
+        loop.start();
 
-        LoadResult result = runner.run(timestamps, ProgressListener.NONE);
+        setMillis(10);
+        loop.end();
 
+        LoadResult result = result(loop);
         assertThat(result.operations()).isZero();
-        assertThat(result.failures()).isPositive();
+        assertThat(result.failures()).isEqualTo(5);
         assertThat(result.firstFailure()).contains("manual does not support this operation");
+    }
+
+    /** Starts a measurement in which one operation is due every millisecond, from the fifth on. */
+    private FixedRateLoop startForMillis(int inFlight, long millis) {
+        FixedRateLoop loop = loop(Workload.PUT, inFlight);
+        loop.measure(TimeUnit.MILLISECONDS.toNanos(millis));
+        loop.start();
+        return loop;
+    }
+
+    private void endWithOneOperationInFlight(FixedRateLoop loop) throws InterruptedException {
+        setMillis(5);
+        await().until(() -> target.begun() == 1);
+        setMillis(300);
+        await().until(loop::isOver);
+        Thread end = Thread.ofPlatform().start(() -> end(loop));
+        await().until(() -> end.getState() == Thread.State.WAITING); // for the operation
+        target.release();
+        end.join();
+    }
+
+    private void setMillis(long millis) {
+        nanos.set(TimeUnit.MILLISECONDS.toNanos(millis));
     }
 
     private static void end(FixedRateLoop loop) {
@@ -119,7 +129,7 @@ class FixedRateLoopTest {
                 loop.notSentNanos());
     }
 
-    private FixedRateLoop loop(int inFlight, int perSecond) {
+    private FixedRateLoop loop(Workload workload, int inFlight) {
         List<Slot> slots =
                 IntStream.range(0, inFlight)
                         .mapToObj(i ->
@@ -127,11 +137,11 @@ class FixedRateLoopTest {
                                         List.of(target),
                                         KEYS,
                                         new CoordinationLoad(),
-                                        Workload.PUT,
+                                        workload,
                                         i,
                                         inFlight,
                                         new SplittableRandom(i)))
                         .toList();
-        return new FixedRateLoop(slots, perSecond, measurement);
+        return new FixedRateLoop(slots, OPTIONS.perSecond(), measurement);
     }
 }

@@ -2,21 +2,28 @@ package io.flaredb.bench.load;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import io.flaredb.bench.CpuTime;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.FlareDbTarget;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
 import io.flaredb.bench.ProgressListener;
+import io.flaredb.bench.Target;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -49,10 +56,11 @@ class LoadRunnerTest {
 
     @Test
     void uncontendedCasHasNoConflicts() throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
-            LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
-            LoadResult first = runner.run(closedLoop(Workload.CAS, 3), ProgressListener.NONE);
-            LoadResult second = runner.run(closedLoop(Workload.MIXED, 4), ProgressListener.NONE);
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
+            LoadRunner runner = new LoadRunner(target, SET);
+            LoadResult first = measure(runner, target, closedLoop(Workload.CAS, 3));
+            LoadResult second = measure(runner, target, closedLoop(Workload.MIXED, 4));
 
             assertThat(first.conflicts()).isZero();
             assertThat(second.conflicts()).isZero();
@@ -68,10 +76,10 @@ class LoadRunnerTest {
 
     @Test
     void countsOnlySuccessfulContendedCas() throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
-            LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
-            LoadResult result =
-                    runner.run(closedLoop(Workload.CAS_CONTENDED, 16), ProgressListener.NONE);
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
+            LoadRunner runner = new LoadRunner(target, SET);
+            LoadResult result = measure(runner, target, closedLoop(Workload.CAS_CONTENDED, 16));
 
             long versions = 0;
             for (var entry : db.cas().scan(KeyRange.ALL)) {
@@ -84,9 +92,9 @@ class LoadRunnerTest {
 
     @Test
     void transfersChangeBalancesButNotTheirTotal() throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
-            new LoadRunner(new FlareDbTarget(db), SET)
-                    .run(closedLoop(Workload.TRANSFER, 16), ProgressListener.NONE);
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
+            measure(new LoadRunner(target, SET), target, closedLoop(Workload.TRANSFER, 16));
 
             var balances =
                     db.cas().scan(KeyRange.ALL, SET.keys()).stream()
@@ -99,14 +107,14 @@ class LoadRunnerTest {
 
     @Test
     void countsEmptyValueAsFailure() throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
-            LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
-            assertThat(runner.run(closedLoop(Workload.GET, 4), ProgressListener.NONE).failures())
-                    .isZero();
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
+            LoadRunner runner = new LoadRunner(target, SET);
+            assertThat(measure(runner, target, closedLoop(Workload.GET, 4)).failures()).isZero();
             for (var entry : db.raw().scan(KeyRange.ALL)) {
                 db.raw().put(entry.key(), Bytes.EMPTY);
             }
-            LoadResult result = runner.run(closedLoop(Workload.GET, 4), ProgressListener.NONE);
+            LoadResult result = measure(runner, target, closedLoop(Workload.GET, 4));
 
             assertThat(result.operations()).isZero();
             assertThat(result.failures()).isPositive();
@@ -115,12 +123,12 @@ class LoadRunnerTest {
 
     @Test
     void countsIncompleteScanAsFailure() throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
-            LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
-            assertThat(runner.run(closedLoop(Workload.SCAN, 4), ProgressListener.NONE).failures())
-                    .isZero();
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
+            LoadRunner runner = new LoadRunner(target, SET);
+            assertThat(measure(runner, target, closedLoop(Workload.SCAN, 4)).failures()).isZero();
             db.raw().delete(Bytes.utf8("bench-0000000042"));
-            LoadResult result = runner.run(closedLoop(Workload.SCAN, 4), ProgressListener.NONE);
+            LoadResult result = measure(runner, target, closedLoop(Workload.SCAN, 4));
 
             assertThat(result.operations()).isZero();
             assertThat(result.failures()).isPositive();
@@ -129,13 +137,24 @@ class LoadRunnerTest {
 
     @Test
     void runsAtAFixedRate() throws Exception {
-        LoadOptions options = new LoadOptions(Workload.PUT, 16, 200, SHORT, Duration.ofMillis(500));
+        WarmUp none = new WarmUp(Duration.ZERO, Duration.ZERO);
+        LoadOptions options = new LoadOptions(Workload.PUT, 16, 200, none, Duration.ofMillis(500));
+        AtomicLong nanos = new AtomicLong();
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
 
-        LoadResult result = run(options);
+            LoadResult result =
+                    new LoadRunner(target, SET)
+                            .run(
+                                    List.of(target),
+                                    options,
+                                    afterEachWindow(() -> nanos.addAndGet(125_000_000)),
+                                    new Measurement(1, nanos::get));
 
-        assertThat(result.failures()).isZero();
-        // Every scheduled operation is accounted for, regardless of machine speed.
-        assertThat(result.operations() + result.late() + result.notSent()).isBetween(90L, 100L);
+            assertThat(result.failures()).isZero();
+            // The schedule starts 5 ms after the measurement.
+            assertThat(result.operations() + result.late()).isEqualTo(99);
+        }
     }
 
     @Test
@@ -171,7 +190,7 @@ class LoadRunnerTest {
                             Duration since,
                             double perSecond) {}
                 };
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
+        try (FlareDb db = open()) {
             new LoadRunner(new FlareDbTarget(db), SET).run(closedLoop(Workload.CAS, 4), progress);
         }
 
@@ -179,9 +198,57 @@ class LoadRunnerTest {
     }
 
     private LoadResult run(LoadOptions options) throws Exception {
-        try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
-            return new LoadRunner(new FlareDbTarget(db), SET).run(options, ProgressListener.NONE);
+        try (FlareDb db = open()) {
+            Target target = new FlareDbTarget(db);
+            return measure(new LoadRunner(target, SET), target, options);
         }
+    }
+
+    /** Keeps the measurement open until it has recorded some operations, however slow they are. */
+    private static LoadResult measure(LoadRunner runner, Target target, LoadOptions options)
+            throws InterruptedException {
+        Measurement measurement = new Measurement(1, System::nanoTime);
+        Callable<Boolean> hasOperations =
+                () -> {
+                    LoadResult soFar =
+                            measurement.result(
+                                    options,
+                                    Duration.ZERO,
+                                    true,
+                                    options.duration(),
+                                    CpuTime.UNKNOWN,
+                                    LongStream.empty());
+                    return soFar.operations() + soFar.failures() > options.inFlight();
+                };
+        return runner.run(
+                List.of(target),
+                options,
+                afterEachWindow(() -> await().pollInSameThread().until(hasOperations)),
+                measurement);
+    }
+
+    /** Runs an action on the measuring thread, and so delays the end of the measurement. */
+    private static ProgressListener afterEachWindow(Runnable action) {
+        return new ProgressListener() {
+            @Override
+            public void preparing(Workload workload) {}
+
+            @Override
+            public void prepared(Workload workload, int keys, int total) {}
+
+            @Override
+            public void running(
+                    LoadOptions options, boolean measured, Duration since, double perSecond) {
+                if (measured) {
+                    action.run();
+                }
+            }
+        };
+    }
+
+    private FlareDb open() {
+        return FlareDb.openEmbedded(
+                dataDir, FlareDbOptions.defaults().withTimeout(Duration.ofMinutes(1)));
     }
 
     private static LoadOptions closedLoop(Workload workload, int inFlight) {

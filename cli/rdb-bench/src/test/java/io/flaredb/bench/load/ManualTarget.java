@@ -41,8 +41,8 @@ final class ManualTarget implements Target {
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
         CompletableFuture<?> response = new CompletableFuture<>();
-        begun.incrementAndGet();
         held.add(response);
+        begun.incrementAndGet();
         if (!holding) {
             release();
         }
