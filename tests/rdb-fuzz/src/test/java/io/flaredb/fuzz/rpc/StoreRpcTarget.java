@@ -101,15 +101,31 @@ abstract class StoreRpcTarget extends RpcTarget {
         return List.copyOf(Objects.requireNonNull(store).node().regions());
     }
 
-    /** Checks that the region still commits a write. */
+    /**
+     * Checks that the region still commits a write. A request may change the region's epoch after
+     * its response, as {@code ReleaseMergeSource} does, so the write follows such changes.
+     */
     void checkServing() {
-        Region owner =
-                currentReplicas().stream()
-                        .filter(each -> each.range().contains(Bytes.wrap(PROBE_KEY.toByteArray())))
-                        .findAny()
-                        .map(RegionPeer::descriptor)
-                        .orElse(region); // the request may have been a split
+        Region owner = probeRegion();
+        RawPutResponse response = putProbe(owner);
+        while (response.hasRegionError() && !probeRegion().equals(owner)) {
+            owner = probeRegion();
+            response = putProbe(owner);
+        }
+        if (response.hasRegionError()) {
+            throw new Finding("region unavailable", response.toString());
+        }
+    }
 
+    private Region probeRegion() {
+        return currentReplicas().stream()
+                .filter(each -> each.range().contains(Bytes.wrap(PROBE_KEY.toByteArray())))
+                .findAny()
+                .map(RegionPeer::descriptor)
+                .orElse(region); // the request may have been a split
+    }
+
+    private RawPutResponse putProbe(Region owner) {
         RawPutRequest put =
                 RawPutRequest.newBuilder()
                         .setContext(
@@ -119,12 +135,8 @@ abstract class StoreRpcTarget extends RpcTarget {
                                         .setRegionEpoch(owner.getEpoch()))
                         .setKey(PROBE_KEY)
                         .build();
-        RawPutResponse response =
-                FlareKvGrpc.newBlockingStub(client().channel())
-                        .withDeadlineAfter(TIMEOUT)
-                        .rawPut(put);
-        if (response.hasRegionError()) {
-            throw new Finding("region unavailable", response.toString());
-        }
+        return FlareKvGrpc.newBlockingStub(client().channel())
+                .withDeadlineAfter(TIMEOUT)
+                .rawPut(put);
     }
 }
