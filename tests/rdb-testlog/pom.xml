@@ -9,7 +9,7 @@
   </parent>
 
   <artifactId>rdb-testlog</artifactId>
-  <description>Configures every test JVM: output to files, the summary, the seed and the defaults of waits.</description>
+  <description>Configures every test JVM: output to files, the summary, the seed, ports and the defaults of waits.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.testlog</flaredb.module.name>

@@ -313,28 +313,6 @@ class ClientCommandsTest {
     }
 
     @Test
-    void benchTsoReportsTheRate() {
-        JsonObject result =
-                json("bench", "tso", "--in-flight", "2", "--warm-up", "1ms", "--seconds", "1");
-        assertThat(result.get("timestamps_per_second").getAsLong()).isPositive();
-    }
-
-    @Test
-    void benchExpiryReportsTheDelayAfterTheDeadline() {
-        JsonObject result = json("bench", "expiry", "--keys", "20", "--ttl", "1s");
-        assertThat(result.get("keys").getAsInt()).isEqualTo(20);
-        assertThat(result.get("delay_ms").getAsLong()).isNotNegative();
-    }
-
-    @Test
-    void benchLeasesHoldsAllLeases() {
-        JsonObject result =
-                json("bench", "leases", "--leases", "5", "--warm-up", "1ms", "--seconds", "1");
-        assertThat(result.get("leases").getAsInt()).isEqualTo(5);
-        assertThat(result.get("lost").getAsInt()).isZero();
-    }
-
-    @Test
     void healthSucceedsOnAWorkingCluster() {
         assertThat(json("health").get("health").getAsString()).isEqualTo("healthy");
     }

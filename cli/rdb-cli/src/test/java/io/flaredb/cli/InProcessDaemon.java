@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.StdoutWriter;
+import io.flaredb.client.FlareDbOptions;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -19,6 +20,8 @@ import java.util.regex.Pattern;
 /** Runs {@code dev}, {@code pd} or {@code server} on a thread of this JVM until it is closed. */
 public final class InProcessDaemon implements AutoCloseable {
     public static final Duration DEADLINE = Duration.ofSeconds(60);
+    public static final FlareDbOptions CLIENT_OPTIONS =
+            FlareDbOptions.defaults().withTimeout(DEADLINE);
 
     private final ByteArrayOutputStream out = new ByteArrayOutputStream();
     private final ByteArrayOutputStream err = new ByteArrayOutputStream();
@@ -32,7 +35,9 @@ public final class InProcessDaemon implements AutoCloseable {
                         new StdoutWriter(out),
                         new PrintStream(err, true, UTF_8),
                         log,
-                        Map.of());
+                        Map.of(),
+                        CliRun.STANDARD_TIMEOUT,
+                        /* ownsProcess= */ false);
         thread =
                 Thread.ofPlatform()
                         .name("flaredb " + args[0])

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.net.HostAndPort;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.BindableService;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
@@ -123,7 +124,11 @@ class RpcServerTest {
     void portIsFreeWhenCloseReturns() throws Exception {
         for (int i = 0; i < 50; i++) {
             RpcServer stopped =
-                    RpcServer.start(ANY, InsecureServerCredentials.create(), List.of(), GRACE);
+                    RpcServer.start(
+                            ANY.withPort(PortAllocator.port()),
+                            InsecureServerCredentials.create(),
+                            List.of(),
+                            GRACE);
             try (ServerSocket successor = new ServerSocket()) {
                 var address = stopped.address().resolve();
                 stopped.close();

@@ -9,6 +9,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.testlog.PortAllocator;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -26,8 +27,6 @@ public final class LocalCluster implements AutoCloseable {
     public static final FlareDbOptions CLIENT_OPTIONS =
             FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
 
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
-
     private final Path dataDir;
     private final StoreOptions options;
     private PlacementDriverServer placement;
@@ -36,8 +35,8 @@ public final class LocalCluster implements AutoCloseable {
     private LocalCluster(Path dataDir, StoreOptions options) {
         this.dataDir = dataDir;
         this.options = options;
-        this.placement = startPlacement(ANY_PORT);
-        this.store = startStore(ANY_PORT);
+        this.placement = startPlacement(newAddress());
+        this.store = startStore(newAddress());
     }
 
     /** Starts both servers on free ports, with the directory layout of {@code flaredb dev}. */
@@ -64,7 +63,7 @@ public final class LocalCluster implements AutoCloseable {
 
     /** Starts a further store, which the caller closes. */
     public StoreServer addStore() {
-        return startStore("second-store", ANY_PORT);
+        return startStore("second-store", newAddress());
     }
 
     private StoreServer startStore(HostAndPort address) {
@@ -112,5 +111,10 @@ public final class LocalCluster implements AutoCloseable {
     public void close() {
         store.close();
         placement.close();
+    }
+
+    /** Returns an address at which a server can restart. */
+    public static HostAndPort newAddress() {
+        return HostAndPort.parse(PortAllocator.address());
     }
 }

@@ -49,7 +49,6 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")
 class TransactionRecoveryTest {
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Duration DEADLINE = Duration.ofSeconds(60);
     private static final Bytes ANCHOR = utf8("a");
     private static final Bytes KEY = utf8("z");
@@ -67,7 +66,7 @@ class TransactionRecoveryTest {
         directory = temporary;
         pd =
                 PlacementDriverServer.start(
-                        ANY_PORT,
+                        LocalCluster.newAddress(),
                         directory.resolve("pd"),
                         ServerEnvironment.DEFAULT,
                         failures::add);
@@ -90,7 +89,11 @@ class TransactionRecoveryTest {
                         .withHeartbeatInterval(Duration.ofMillis(100))
                         .withInitialRegions(new InitialRegions(1, List.of(utf8("m"))));
         return StoreServer.start(
-                directory.resolve(name), ANY_PORT, List.of(pd.address()), options, failures::add);
+                directory.resolve(name),
+                LocalCluster.newAddress(),
+                List.of(pd.address()),
+                options,
+                failures::add);
     }
 
     @AfterAll

@@ -49,7 +49,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Recovers regions after the loss of stores, with a real placement driver and real stores. */
 final class UnsafeRecoveryTest {
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Duration DEADLINE = Duration.ofMinutes(1);
     private static final Bytes KEY = Bytes.utf8("key");
     private static final Bytes COUNTER = Bytes.utf8("counter");
@@ -72,7 +71,7 @@ final class UnsafeRecoveryTest {
 
     private void startCluster(int replicas) {
         options = options.withInitialRegions(new InitialRegions(replicas, List.of()));
-        startPd(ANY_PORT);
+        startPd(LocalCluster.newAddress());
         IntStream.range(0, replicas)
                 .mapToObj(i ->
                         CompletableFuture.runAsync(
@@ -103,7 +102,12 @@ final class UnsafeRecoveryTest {
 
     private long startStore(Path dataDir) {
         StoreServer store =
-                StoreServer.start(dataDir, ANY_PORT, List.of(pd.address()), options, failures::add);
+                StoreServer.start(
+                        dataDir,
+                        LocalCluster.newAddress(),
+                        List.of(pd.address()),
+                        options,
+                        failures::add);
         long id = store.node().assignedIdentity().storeId();
         running.put(id, store);
         directories.put(id, dataDir);

@@ -1,17 +1,24 @@
-package io.flaredb.it.process;
+package io.flaredb.testlog;
 
 import java.io.IOException;
+import java.net.DatagramSocket;
 import java.net.InetAddress;
-import java.net.InetSocketAddress;
 import java.net.ServerSocket;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Allocates ports for processes that must keep their address across restarts. */
+/**
+ * Allocates TCP ports that no other test takes, also while their owner does not listen. Use it
+ * instead of port 0 for a server that restarts at its address, and for an address that must refuse
+ * connections.
+ *
+ * <p>The UDP port of the same number stays bound until the JVM exits. This reserves the number
+ * against the tests of other JVMs too.
+ */
 public final class PortAllocator {
-    // The range is below Linux's ephemeral ports. While a process is down, its port must not be
-    // assigned to an outgoing connection, such as a client's attempt to connect to that same port.
+    // The range is below Linux's ephemeral ports, which go to outgoing connections and to servers
+    // that listen on port 0.
     private static final int MIN_PORT = 10_240;
     private static final int MAX_PORT = 32_767;
 
@@ -19,26 +26,36 @@ public final class PortAllocator {
     private static final int MIN_HTTP_PORT = 20_180;
     private static final int MAX_HTTP_PORT = 20_290;
 
-    /** A port is never allocated twice, because its owner may be only temporarily down. */
-    private static final Set<Integer> ALLOCATED = ConcurrentHashMap.newKeySet();
+    private static final int MAX_ATTEMPTS = 1_000;
+
+    /** The garbage collector would close an unreferenced socket. */
+    private static final Queue<DatagramSocket> RESERVATIONS = new ConcurrentLinkedQueue<>();
 
     private PortAllocator() {}
 
     /** Returns an unused loopback address as {@code host:port}. */
     public static String address() {
-        while (true) {
+        return "127.0.0.1:" + port();
+    }
+
+    /** Returns an unused port of the loopback interface. */
+    public static int port() {
+        InetAddress loopback = InetAddress.getLoopbackAddress();
+        IOException inUse = null;
+        for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
             int port = ThreadLocalRandom.current().nextInt(MIN_PORT, MAX_PORT + 1);
             if (port >= MIN_HTTP_PORT && port <= MAX_HTTP_PORT) {
                 continue;
             }
-            try (ServerSocket socket = new ServerSocket()) {
-                socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
-                if (ALLOCATED.add(port)) {
-                    return "127.0.0.1:" + port;
-                }
-            } catch (IOException inUse) {
-                // Try another port.
+            try {
+                // The probe comes second, because it would disturb the port's owner.
+                RESERVATIONS.add(new DatagramSocket(port, loopback));
+                new ServerSocket(port, 1, loopback).close();
+                return port;
+            } catch (IOException e) {
+                inUse = e;
             }
         }
+        throw new IllegalStateException("no free port after " + MAX_ATTEMPTS + " attempts", inUse);
     }
 }

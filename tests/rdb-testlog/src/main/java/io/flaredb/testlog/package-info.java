@@ -1,4 +1,4 @@
-/** Listeners that JUnit loads into every test JVM, and its random seed. Thread-safe. */
+/** Listeners that JUnit loads into every test JVM, its random seed and its ports. Thread-safe. */
 @NullMarked
 package io.flaredb.testlog;
 

@@ -25,7 +25,7 @@ public abstract class ClientCommand implements Callable<Integer> {
     @Override
     public final Integer call() {
         Output output = options.output();
-        if (defaultTimeout().compareTo(ClientOptions.DEFAULT_TIMEOUT) > 0) {
+        if (defaultTimeout().compareTo(standardTimeout()) > 0) {
             requireCluster();
         }
         try (FlareDb db = connect()) {
@@ -50,10 +50,12 @@ public abstract class ClientCommand implements Callable<Integer> {
      * most the standard timeout.
      */
     protected Duration connectTimeout() {
-        Duration given = options.timeout(ClientOptions.DEFAULT_TIMEOUT);
-        return given.compareTo(ClientOptions.DEFAULT_TIMEOUT) < 0
-                ? given
-                : ClientOptions.DEFAULT_TIMEOUT;
+        Duration given = options.timeout(standardTimeout());
+        return given.compareTo(standardTimeout()) < 0 ? given : standardTimeout();
+    }
+
+    private Duration standardTimeout() {
+        return options.environment().standardTimeout();
     }
 
     private void requireCluster() {
@@ -64,7 +66,7 @@ public abstract class ClientCommand implements Callable<Integer> {
 
     /** Returns the timeout to use when {@code --timeout} is not given. */
     protected Duration defaultTimeout() {
-        return ClientOptions.DEFAULT_TIMEOUT;
+        return standardTimeout();
     }
 
     /** Returns the executor that completes the client's futures. */

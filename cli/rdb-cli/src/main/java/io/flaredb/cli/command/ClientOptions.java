@@ -22,8 +22,6 @@ import picocli.CommandLine.Spec;
  * {@link InheritedOptions}.
  */
 public final class ClientOptions {
-    static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
-
     @Spec(Spec.Target.MIXEE)
     private CommandSpec mixee;
 

@@ -6,6 +6,7 @@ import java.io.FileOutputStream;
 import java.io.InputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Map;
 import picocli.CommandLine.Model.CommandSpec;
 
@@ -17,6 +18,7 @@ import picocli.CommandLine.Model.CommandSpec;
  * @param err receives diagnostics, in UTF-8
  * @param log receives the log of the whole process, which includes the events of other invocations
  *     that run in it
+ * @param standardTimeout the timeout of a request, unless the command or the user chooses another
  * @param ownsProcess whether the invocation is alone in its process
  */
 public record CliEnvironment(
@@ -25,7 +27,10 @@ public record CliEnvironment(
         PrintStream err,
         PrintStream log,
         Map<String, String> variables,
+        Duration standardTimeout,
         boolean ownsProcess) {
+    private static final Duration STANDARD_TIMEOUT = Duration.ofSeconds(5);
+
     /** Creates the environment of an invocation that shares its process. */
     public CliEnvironment(
             InputStream in,
@@ -33,7 +38,7 @@ public record CliEnvironment(
             PrintStream err,
             PrintStream log,
             Map<String, String> variables) {
-        this(in, out, err, log, variables, false);
+        this(in, out, err, log, variables, STANDARD_TIMEOUT, false);
     }
 
     /** Implemented by the root command, so that every subcommand can find the environment. */
@@ -57,6 +62,7 @@ public record CliEnvironment(
                 stderr,
                 stderr,
                 System.getenv(),
+                STANDARD_TIMEOUT,
                 true);
     }
 }

@@ -33,6 +33,7 @@ import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.BindableService;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
@@ -54,7 +55,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Rebuilds a separate placement driver whose clock was a month ahead. */
 class RecoverPdCommandTest {
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Bytes KEY = Bytes.utf8("key");
     private static final PdOptions CLOCK_AHEAD =
             PdOptions.defaults()
@@ -78,16 +78,16 @@ class RecoverPdCommandTest {
 
     @BeforeEach
     void start() {
-        oldPd = startOldPd(ANY_PORT);
+        oldPd = startOldPd(newAddress());
         newPd =
                 open(
                         PlacementDriverServer.start(
-                                ServerAddress.of(ANY_PORT),
+                                ServerAddress.of(newAddress()),
                                 directory.resolve("new"),
                                 List.of(oldPd.address()),
                                 PdOptions.defaults(),
                                 fatal::add));
-        store = listen(ANY_PORT, InProcessDaemon.DEADLINE);
+        store = listen(newAddress(), InProcessDaemon.DEADLINE);
         store.join();
         await().until(() -> Files.exists(directory.resolve("store/PD_CHECKPOINT")));
     }
@@ -101,7 +101,11 @@ class RecoverPdCommandTest {
 
     @Test
     void reusesNoIdOrTimestampAndStopsTheReturningPd() throws Exception {
-        FlareDb db = open(FlareDb.connect(oldPd.address() + "," + newPd.address()));
+        FlareDb db =
+                open(
+                        FlareDb.connect(
+                                oldPd.address() + "," + newPd.address(),
+                                InProcessDaemon.CLIENT_OPTIONS));
         long version = db.cas().put(KEY, KEY);
         assertThat(recover("--confirm").err()).contains("the placement driver is not lost");
         close(store);
@@ -138,7 +142,11 @@ class RecoverPdCommandTest {
     void runningStoreContinuesAndThenIgnoresAnOldPdThatCannotReachIt() throws Exception {
         close(oldPd);
         assertThat(recover("--confirm").exitCode()).isZero();
-        FlareDb db = open(FlareDb.connect(oldPd.address() + "," + newPd.address()));
+        FlareDb db =
+                open(
+                        FlareDb.connect(
+                                oldPd.address() + "," + newPd.address(),
+                                InProcessDaemon.CLIENT_OPTIONS));
         await().atMost(InProcessDaemon.DEADLINE)
                 .until(() -> db.cluster().stores().getFirst().state() == StoreInfo.State.UP);
         long timestamp = db.tso().next();
@@ -148,7 +156,7 @@ class RecoverPdCommandTest {
         assertThat(fatal).isEmpty();
 
         // At a new address, the old PD cannot find the store.
-        store = listen(ANY_PORT, Duration.ofMillis(300));
+        store = listen(newAddress(), Duration.ofMillis(300));
         assertThatThrownBy(store::join)
                 .hasMessageContaining("has been replaced by 'flaredb recover pd'");
         CompletableFuture<Long> next = db.tso().async().next();
@@ -209,7 +217,7 @@ class RecoverPdCommandTest {
         RpcServer second =
                 open(
                         RpcServer.start(
-                                ANY_PORT,
+                                newAddress(),
                                 ServerEnvironment.DEFAULT,
                                 List.of(secondStore),
                                 Duration.ZERO,
@@ -254,11 +262,13 @@ class RecoverPdCommandTest {
         store = listen(store.address(), InProcessDaemon.DEADLINE);
         store.join();
         long before = store.node().engine().replicas().durableLogPosition();
-        open(FlareDb.connect(oldPd.address().toString())).cas().put(KEY, KEY);
+        open(FlareDb.connect(oldPd.address().toString(), InProcessDaemon.CLIENT_OPTIONS))
+                .cas()
+                .put(KEY, KEY);
         await().atMost(InProcessDaemon.DEADLINE)
                 .until(() -> oldPd.node().leader().checkpoint().getLogPositionsOrThrow(1) > before);
         close(store);
-        StoreServer witness = listen("witness", ANY_PORT, InProcessDaemon.DEADLINE);
+        StoreServer witness = listen("witness", newAddress(), InProcessDaemon.DEADLINE);
         witness.join();
         await().atMost(InProcessDaemon.DEADLINE)
                 .until(() -> Files.exists(directory.resolve("witness/PD_CHECKPOINT")));
@@ -346,5 +356,10 @@ class RecoverPdCommandTest {
     private void close(AutoCloseable server) throws Exception {
         opened.remove(server);
         server.close();
+    }
+
+    /** Returns an address at which a server can restart. */
+    private static HostAndPort newAddress() {
+        return HostAndPort.parse(PortAllocator.address());
     }
 }

@@ -18,6 +18,7 @@ import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.StatusException;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -38,7 +39,6 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Runs the user and role commands against a placement driver and a separate store, both with TLS.
  */
 class UserCommandsTest {
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Duration NO_HEARTBEATS = Duration.ofMinutes(1);
     private static final Duration FREQUENT_HEARTBEATS = Duration.ofMillis(100);
 
@@ -65,7 +65,7 @@ class UserCommandsTest {
         pd =
                 open(
                         PlacementDriverServer.start(
-                                ANY_PORT, directory.resolve("pd"), environment(), fatal::add));
+                                newAddress(), directory.resolve("pd"), environment(), fatal::add));
     }
 
     @AfterEach
@@ -78,7 +78,7 @@ class UserCommandsTest {
 
     @Test
     void changeIsInForceOnTheStoreWhenTheCommandReturns() throws Exception {
-        listen(ANY_PORT, NO_HEARTBEATS).join();
+        listen(newAddress(), NO_HEARTBEATS).join();
         succeed("role create app");
         succeed("role grant app --prefix app/ --permission read,write");
         succeed("user create alice --role app");
@@ -133,7 +133,7 @@ class UserCommandsTest {
 
     @Test
     void administratorListsAndRevokesTheLeasesOfADeletedUser() throws Exception {
-        listen(ANY_PORT, FREQUENT_HEARTBEATS).join();
+        listen(newAddress(), FREQUENT_HEARTBEATS).join();
         succeed("user create alice");
         String token = succeed("user token create alice").strip();
         String own = succeed("lease grant --ttl 100h").strip();
@@ -171,7 +171,7 @@ class UserCommandsTest {
 
     @Test
     void storeCatchesUpAfterMissedChanges() throws Exception {
-        listen(ANY_PORT, FREQUENT_HEARTBEATS).join();
+        listen(newAddress(), FREQUENT_HEARTBEATS).join();
         close(store);
         CliRun missed = asRoot("user create alice");
         assertThat(missed.exitCode()).isZero();
@@ -194,7 +194,7 @@ class UserCommandsTest {
 
     @Test
     void policySurvivesAStoreRestartWithoutThePdAndARebuildOfThePd() throws Exception {
-        listen(ANY_PORT, NO_HEARTBEATS).join();
+        listen(newAddress(), NO_HEARTBEATS).join();
         succeed("user create alice");
         String token = succeed("user token create alice").strip();
         close(store);
@@ -203,7 +203,7 @@ class UserCommandsTest {
         pd =
                 open(
                         PlacementDriverServer.start(
-                                ServerAddress.of(ANY_PORT),
+                                ServerAddress.of(newAddress()),
                                 directory.resolve("new"),
                                 List.of(pd.address()),
                                 PdOptions.defaults().withEnvironment(environment()),
@@ -221,7 +221,7 @@ class UserCommandsTest {
 
     @Test
     void administratorRestoresUsersRolesAndTokens() throws Exception {
-        listen(ANY_PORT, NO_HEARTBEATS).join();
+        listen(newAddress(), NO_HEARTBEATS).join();
         succeed("role create app");
         succeed("role grant app --all --permission read,write");
         succeed("user create alice --role app");
@@ -305,5 +305,10 @@ class UserCommandsTest {
     private void close(AutoCloseable server) throws Exception {
         opened.remove(server);
         server.close();
+    }
+
+    /** Returns an address at which a server can restart. */
+    private static HostAndPort newAddress() {
+        return HostAndPort.parse(PortAllocator.address());
     }
 }

@@ -6,14 +6,11 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.client.FlareDb;
-import io.flaredb.testfaults.TcpProxy;
 import java.io.IOException;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -30,33 +27,30 @@ class BackupCommandTest {
     }
 
     @Test
-    void outlastsAClusterThatIsSilentForLongerThanTheStandardTimeout() throws Exception {
-        InProcessDaemon dev =
+    void outlastsTheStandardTimeout() throws Exception {
+        try (InProcessDaemon dev =
                 InProcessDaemon.start(
                         "dev",
                         "--data-dir=" + directory.resolve("data"),
                         "--pd-addr=127.0.0.1:0",
-                        "--addr=127.0.0.1:0");
-        try (TcpProxy proxy = new TcpProxy()) {
-            int pdPort = URI.create("//" + dev.ready("pd")).getPort();
-            CompletableFuture.delayedExecutor(7, TimeUnit.SECONDS)
-                    .execute(() -> proxy.forwardTo(pdPort));
-
+                        "--addr=127.0.0.1:0")) {
             CliRun run =
-                    CliRun.words(
-                            "backup create --endpoints=127.0.0.1:" + proxy.port(),
+                    CliRun.withStandardTimeout(
+                            Duration.ofMillis(1),
+                            "backup",
+                            "create",
+                            "--endpoints=" + dev.ready("pd"),
                             directory.resolve("backup").toString());
 
             assertThat(run.exitCode()).as(run.err()).isZero();
-        } finally {
-            dev.stop();
         }
     }
 
     @Test
     void verifiesAndShowsWithoutACluster() throws IOException {
         Path backup = directory.resolve("backup");
-        try (FlareDb db = FlareDb.openEmbedded(directory.resolve("data"))) {
+        try (FlareDb db =
+                FlareDb.openEmbedded(directory.resolve("data"), InProcessDaemon.CLIENT_OPTIONS)) {
             db.cas().put(Bytes.utf8("k"), Bytes.utf8("v"));
             db.backups().create(backup);
         }

@@ -7,7 +7,7 @@ import com.google.gson.JsonArray;
 import com.google.gson.JsonParser;
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
-import java.io.IOException;
+import io.flaredb.testlog.PortAllocator;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
@@ -237,11 +237,9 @@ class DaemonCommandsTest {
     }
 
     @Test
-    void serverExitsWhenPdIsUnreachable() throws IOException {
-        String unusedAddress;
-        try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            unusedAddress = "127.0.0.1:" + free.getLocalPort();
-        }
+    void serverExitsWhenPdIsUnreachable() {
+        String unusedAddress = PortAllocator.address();
+
         CliRun run =
                 CliRun.flaredb(
                         "server",

@@ -40,7 +40,7 @@ class LockCommandsTest {
                         "127.0.0.1:0",
                         "--addr",
                         "127.0.0.1:0");
-        db = FlareDb.connect(dev.ready("pd"));
+        db = FlareDb.connect(dev.ready("pd"), InProcessDaemon.CLIENT_OPTIONS);
     }
 
     @AfterAll
@@ -54,7 +54,8 @@ class LockCommandsTest {
         Path file = directory.resolve("token");
         String script = "echo $FLAREDB_FENCING_TOKEN >" + file + "; exit 42";
 
-        assertThat(run("lock", "run", "--", "sh", "-c", script)).isEqualTo(new CliRun(42, "", ""));
+        assertThat(run("lock", "run", "--ttl=1h", "--", "sh", "-c", script))
+                .isEqualTo(new CliRun(42, "", ""));
 
         try (HeldLock next = db.recipes().lock(utf8("run")).tryAcquire(Duration.ZERO).get()) {
             assertThat(Long.parseLong(Files.readString(file).strip()))
@@ -72,7 +73,7 @@ class LockCommandsTest {
 
     @Test
     void doesNotRunTheCommandIfTheLockIsTaken() throws Exception {
-        try (HeldLock ignored = db.recipes().lock(utf8("taken")).acquire()) {
+        try (HeldLock ignored = db.recipes().lock(utf8("taken"), Duration.ofHours(1)).acquire()) {
             assertThat(run("lock", "taken", "--wait", "0", "--", "true"))
                     .isEqualTo(
                             new CliRun(
@@ -86,7 +87,7 @@ class LockCommandsTest {
     void killsDescendantsThatIgnoreSigtermWhenTheLockIsLost() throws Exception {
         Path file = directory.resolve("pid");
         String script = "(trap '' TERM; sh -c 'echo $$ >" + file + "; exec sleep 600') & wait";
-        CompletableFuture<CliRun> run = start("lock", "lost", "--", "sh", "-c", script);
+        CompletableFuture<CliRun> run = start("lock", "lost", "--ttl=1h", "--", "sh", "-c", script);
         awaitTrue(() -> Files.exists(file) && Files.readString(file).endsWith("\n"));
         ProcessHandle descendant =
                 ProcessHandle.of(Long.parseLong(Files.readString(file).strip())).orElseThrow();
@@ -103,7 +104,7 @@ class LockCommandsTest {
     @Test
     void candidateLeadsUntilItLosesTheKey() throws Exception {
         assertThat(run("elect", "vote", "--observe", "--count", "1").out()).isEqualTo("none\n");
-        CompletableFuture<CliRun> candidate = start("elect", "vote", "node-1");
+        CompletableFuture<CliRun> candidate = start("elect", "vote", "--ttl=1h", "node-1");
         awaitTrue(() -> db.cas().get(utf8("vote")).isPresent());
         long token = db.cas().get(utf8("vote")).orElseThrow().version();
 

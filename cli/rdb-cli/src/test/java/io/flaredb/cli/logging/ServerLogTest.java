@@ -186,8 +186,9 @@ class ServerLogTest {
                         "serving: pd ")
                 .endsWith("stopped\n");
         assertThat(err.toString(UTF_8).lines())
-                .filteredOn(
-                        line -> !line.contains("file descriptor limit")) // depends on the machine
+                // These warnings describe the machine.
+                .filteredOn(line ->
+                        !line.matches(".*(file descriptor limit|slow fsync|slow request).*"))
                 .allMatch(line -> line.contains(" INFO "));
     }
 

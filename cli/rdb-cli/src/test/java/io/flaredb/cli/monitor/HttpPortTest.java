@@ -10,8 +10,8 @@ import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.cli.daemon.HttpOptions;
 import io.flaredb.node.monitor.MonitoringServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
@@ -24,8 +24,8 @@ class HttpPortTest {
 
     @Test
     void aNodeIsLiveBeforeInitAndSaysWhyItIsNotReady() throws Exception {
-        String http = freeAddress();
-        String address = freeAddress();
+        String http = PortAllocator.address();
+        String address = PortAllocator.address();
         try (InProcessDaemon node =
                 InProcessDaemon.launch(
                         "node",
@@ -119,11 +119,5 @@ class HttpPortTest {
 
     static final class Host {
         @CommandLine.Mixin HttpOptions http = new HttpOptions();
-    }
-
-    private static String freeAddress() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0)) {
-            return "127.0.0.1:" + socket.getLocalPort();
-        }
     }
 }

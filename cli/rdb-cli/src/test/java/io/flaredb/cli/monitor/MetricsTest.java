@@ -10,6 +10,8 @@ import io.flaredb.cli.InProcessDaemon;
 import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.RawGetRequest;
+import io.flaredb.proto.pd.GetTsoRequest;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.CallOptions;
 import io.grpc.Grpc;
@@ -71,7 +73,7 @@ class MetricsTest {
         arguments.addAll(certificates.node().flags());
         dev = InProcessDaemon.start(arguments.toArray(String[]::new));
         run("raw put key value");
-        run("tso --count 5");
+        takeTimestamps();
         callWithoutTheClient();
         System.gc(); // the JVM reports its pauses only after the first one
         metrics =
@@ -81,7 +83,23 @@ class MetricsTest {
                                 text ->
                                         text.contains("flaredb_jvm_gc_pause_seconds_sum")
                                                 && text.contains(
+                                                        "flaredb_forwarded_request_duration_seconds_count")
+                                                && text.contains("grpc_method=\"StoreHeartbeat\"")
+                                                && text.contains(
                                                         "flaredb_cluster_regions{health=\"healthy\"} 1.0"));
+    }
+
+    /** Sends exactly one request. The client would repeat a slow one. */
+    private void takeTimestamps() {
+        ManagedChannel channel =
+                Grpc.newChannelBuilder(dev.ready("pd"), root.channelCredentials()).build();
+        try {
+            var unused =
+                    PlacementDriverGrpc.newBlockingStub(channel)
+                            .getTso(GetTsoRequest.newBuilder().setCount(5).build());
+        } finally {
+            channel.shutdownNow();
+        }
     }
 
     /** Sends a request that the store forwards, and one for a method that does not exist. */

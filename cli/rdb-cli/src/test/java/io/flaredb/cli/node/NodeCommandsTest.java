@@ -10,7 +10,7 @@ import io.flaredb.node.NodeDirectory;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
-import java.io.IOException;
+import io.flaredb.testlog.PortAllocator;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
@@ -21,7 +21,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -30,10 +29,9 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs {@code flaredb node} and {@code flaredb init} in this JVM. */
 class NodeCommandsTest {
     private final List<InProcessDaemon> started = new ArrayList<>();
-    private int nextPort = ThreadLocalRandom.current().nextInt(10_240, 32_000); // not ephemeral
-    private final String a = freeAddress();
-    private final String b = freeAddress();
-    private final String c = freeAddress();
+    private final String a = PortAllocator.address();
+    private final String b = PortAllocator.address();
+    private final String c = PortAllocator.address();
 
     @TempDir Path directory;
 
@@ -76,7 +74,7 @@ class NodeCommandsTest {
                 .allSatisfy(
                         init -> assertThat(init.err()).contains("already initialized", cluster));
 
-        String d = freeAddress();
+        String d = PortAllocator.address();
         InProcessDaemon further = node("d", d, b);
         further.awaitReady();
 
@@ -285,16 +283,5 @@ class NodeCommandsTest {
 
     private String path(String name) {
         return directory.resolve(name).toString();
-    }
-
-    private String freeAddress() {
-        while (true) {
-            try (ServerSocket socket =
-                    new ServerSocket(nextPort++, 1, InetAddress.getLoopbackAddress())) {
-                return "127.0.0.1:" + socket.getLocalPort();
-            } catch (IOException inUse) {
-                // Try the next port.
-            }
-        }
     }
 }

@@ -33,6 +33,7 @@ import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.testcerts.TestCertificates;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -87,10 +88,8 @@ class OneReachableNodeTest {
     @BeforeAll
     void startCluster(@TempDir Path directory) throws IOException {
         ca = new TestCertificates(directory.resolve("certs"));
-        int port = ThreadLocalRandom.current().nextInt(10_240, 32_000); // not ephemeral
         for (int i = 0; i < 3; i++) {
-            port = RpcAccessTest.freePortFrom(port + 1);
-            addresses.add(ANY_PORT.withPort(port));
+            addresses.add(ANY_PORT.withPort(PortAllocator.port()));
         }
         for (HostAndPort address : addresses) {
             ServerEnvironment environment = nodeEnvironment();
@@ -192,12 +191,8 @@ class OneReachableNodeTest {
         try (var other =
                 RpcServer.start(ANY_PORT, InsecureServerCredentials.create(), List.of(), TIMEOUT)) {
             forwardOnePort(other.address().port());
-            // The client reports the failed handshake if a stall outlasts its first search.
-            await().atMost(TIMEOUT.multipliedBy(3))
-                    .dontCatchUncaughtExceptions()
-                    .pollInSameThread()
-                    .ignoreException(AccessDeniedException.class)
-                    .untilAsserted(() -> useEverything(FORWARDED, asRoot()));
+
+            useEverything(FORWARDED, asRoot());
         }
     }
 
@@ -306,7 +301,8 @@ class OneReachableNodeTest {
             long version = db.cas().put(key, Bytes.of(large));
             assertThat(db.cas().stale().get(key).orElseThrow().value()).isEqualTo(Bytes.of(large));
             assertThat(db.tso().next()).isLessThan(direct.tso().next());
-            try (HeldLock ignored = db.recipes().lock(utf8("lock")).acquire();
+            try (HeldLock ignored =
+                            db.recipes().lock(utf8("lock"), Duration.ofMinutes(10)).acquire();
                     Watch ignored2 =
                             db.watches()
                                     .watch(

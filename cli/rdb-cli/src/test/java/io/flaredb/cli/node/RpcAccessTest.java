@@ -75,6 +75,7 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.testcerts.TestCertificates;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
@@ -94,9 +95,6 @@ import io.grpc.reflection.v1.ServerReflectionResponse;
 import io.grpc.stub.BlockingClientCall;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.MetadataUtils;
-import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -107,7 +105,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
@@ -177,10 +174,8 @@ class RpcAccessTest {
     @BeforeAll
     void startCluster(@TempDir Path directory) throws Exception {
         ca = new TestCertificates(directory.resolve("certs"));
-        int port =
-                freePortFrom(ThreadLocalRandom.current().nextInt(10_240, 32_000)); // not ephemeral
-        addresses.add(new HostAndPort("127.0.0.1", port));
-        addresses.add(new HostAndPort("127.0.0.1", freePortFrom(port + 1)));
+        addresses.add(HostAndPort.parse(PortAllocator.address()));
+        addresses.add(HostAndPort.parse(PortAllocator.address()));
         for (HostAndPort address : addresses) {
             startNode(directory.resolve("node-" + address.port()), address);
         }
@@ -923,16 +918,5 @@ class RpcAccessTest {
 
     private static Set<String> names(String separatedBySpaces) {
         return Set.of(separatedBySpaces.strip().split("\\s+"));
-    }
-
-    static int freePortFrom(int first) {
-        for (int port = first; ; port++) {
-            try (ServerSocket socket =
-                    new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
-                return socket.getLocalPort();
-            } catch (IOException inUse) {
-                // Try the next port.
-            }
-        }
     }
 }

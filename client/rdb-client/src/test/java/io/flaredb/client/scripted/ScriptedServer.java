@@ -1,5 +1,6 @@
 package io.flaredb.client.scripted;
 
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.InsecureServerCredentials;
@@ -11,20 +12,12 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.util.List;
-import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** A real gRPC server on a loopback port that can be stopped and restarted. */
 public final class ScriptedServer implements AutoCloseable {
-    // Below Linux's ephemeral range, so that no other socket is assigned the port while the server
-    // is stopped.
-    private static final int FIRST_PORT = 10_240;
-    private static final int PORTS = 20_000;
-    private static final AtomicInteger NEXT_PORT = new AtomicInteger(new Random().nextInt(PORTS));
-
     /** The number of connections since the first start. */
     public final AtomicInteger connections = new AtomicInteger();
 
@@ -46,25 +39,7 @@ public final class ScriptedServer implements AutoCloseable {
     }
 
     public static ScriptedServer start(ServerCredentials credentials, BindableService... services) {
-        return new ScriptedServer(credentials, List.of(services), freePort());
-    }
-
-    /**
-     * Returns a free port that no other server in this JVM has used. Otherwise the client of a
-     * stopped server could reach the server of a concurrent test.
-     */
-    private static int freePort() {
-        IOException last = null;
-        for (int i = 0; i < PORTS; i++) {
-            int port = FIRST_PORT + NEXT_PORT.getAndIncrement() % PORTS;
-            try (ServerSocket socket = new ServerSocket()) {
-                socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
-                return port;
-            } catch (IOException taken) {
-                last = taken;
-            }
-        }
-        throw new IllegalStateException("no port is free", last);
+        return new ScriptedServer(credentials, List.of(services), PortAllocator.port());
     }
 
     private Server listen() {

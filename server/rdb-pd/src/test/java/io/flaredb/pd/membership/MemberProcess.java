@@ -13,6 +13,7 @@ import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.tunnel.TunnelService;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
@@ -40,7 +41,7 @@ final class MemberProcess implements AutoCloseable {
         services = new PdServices(node, join, node::discardMember);
         rpc =
                 RpcServer.start(
-                        new HostAndPort("127.0.0.1", port),
+                        new HostAndPort("127.0.0.1", port == 0 ? PortAllocator.port() : port),
                         options.environment(),
                         services.all(),
                         GRACE,

@@ -3,6 +3,7 @@ package io.flaredb.pd.server;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.testlog.PortAllocator;
 import io.flaredb.testlog.TestSeed;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -23,7 +24,7 @@ class TsoHammerTest {
     @Tag("full")
     void timestampsIncreaseAcrossKillsAndClockRollback() throws Exception {
         long seed = TestSeed.get();
-        PdProcess first = PdProcess.start(directory, 0, Duration.ZERO);
+        PdProcess first = PdProcess.start(directory, PortAllocator.port(), Duration.ZERO);
         try (TsoHammer hammer = new TsoHammer(first.port(), seed)) {
             try (first) {
                 awaitResponses(hammer);

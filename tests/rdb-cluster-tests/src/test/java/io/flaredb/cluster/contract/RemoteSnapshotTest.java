@@ -11,6 +11,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.snapshot.Snapshot;
 import io.flaredb.client.snapshot.SnapshotLostException;
+import io.flaredb.cluster.LocalCluster;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.kv.CountRequest;
@@ -47,7 +48,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("full")
 @SuppressWarnings("NullAway.Init")
 class RemoteSnapshotTest extends SnapshotContract {
-    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
 
     private final List<Throwable> failures = new CopyOnWriteArrayList<>();
     private final StoreServer[] stores = new StoreServer[3];
@@ -59,14 +59,15 @@ class RemoteSnapshotTest extends SnapshotContract {
         directory = temporary;
         pd =
                 PlacementDriverServer.start(
-                        ANY_PORT,
+                        LocalCluster.newAddress(),
                         directory.resolve("pd"),
                         ServerEnvironment.DEFAULT,
                         failures::add);
         IntStream.range(0, 3)
                 .mapToObj(i ->
                         CompletableFuture.runAsync(
-                                () -> startStore(i, ANY_PORT), Thread.ofPlatform()::start))
+                                () -> startStore(i, LocalCluster.newAddress()),
+                                Thread.ofPlatform()::start))
                 .toList()
                 .forEach(CompletableFuture::join);
         db =

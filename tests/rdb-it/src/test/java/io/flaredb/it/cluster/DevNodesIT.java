@@ -10,14 +10,18 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.FlareProcess.ReadyLine;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.it.process.Installation;
+import io.flaredb.it.process.NodeSpec;
+import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
@@ -106,9 +110,15 @@ class DevNodesIT {
         }
     }
 
+    /** Each JVM creates a file at its start, and waits until that file is deleted. */
     @Test
-    void shutsDownCleanlyWhenTerminatedDuringStartup() {
-        try (FlareProcess dev = dev("127.0.0.1:0")) {
+    void shutsDownCleanlyWhenTerminatedDuringStartup(@TempDir Path gates) throws IOException {
+        Path gate = gates.resolve("paused");
+        String pause =
+                "-XX:+UnlockDiagnosticVMOptions -XX:+PauseAtStartup -XX:PauseAtStartupFile=" + gate;
+        try (FlareProcess dev = dev(Map.of(NodeSpec.JAVA_OPTS, pause), "127.0.0.1:0")) {
+            await().atMost(FlareProcess.DEADLINE).until(() -> Files.exists(gate));
+            Files.delete(gate); // releases the parent, but none of its children
             await("a child process of " + dev)
                     .atMost(FlareProcess.DEADLINE)
                     .pollInterval(Duration.ofMillis(10))
@@ -158,6 +168,11 @@ class DevNodesIT {
     }
 
     private FlareProcess dev(String address, String... extraArguments) {
+        return dev(Map.of(), address, extraArguments);
+    }
+
+    private FlareProcess dev(
+            Map<String, String> environment, String address, String... extraArguments) {
         List<String> arguments =
                 new ArrayList<>(
                         List.of(
@@ -171,7 +186,8 @@ class DevNodesIT {
                                 "--addr",
                                 address));
         arguments.addAll(List.of(extraArguments));
-        return FlareProcess.flaredb(arguments.toArray(String[]::new));
+        return FlareProcess.start(
+                Installation.flaredb(arguments.toArray(String[]::new)), environment);
     }
 
     private static FlareDb connect(ReadyLine ready) {

@@ -8,7 +8,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Installation;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -29,8 +29,8 @@ class HostNameIT {
     private static final List<String> STORES = List.of("n1", "n2", "n3");
 
     @TempDir Path directory;
-    private final String pdAddress = "pd:" + freePort();
-    private final String storePort = freePort();
+    private final String pdAddress = "pd:" + PortAllocator.port();
+    private final String storePort = Integer.toString(PortAllocator.port());
     private final Map<String, String> addresses = new HashMap<>();
     private final Map<String, FlareProcess> processes = new HashMap<>();
 
@@ -125,10 +125,6 @@ class HostNameIT {
 
     private String hostsFileFlag() {
         return "-Djdk.net.hosts.file=" + directory.resolve("hosts");
-    }
-
-    private static String freePort() {
-        return PortAllocator.address().split(":")[1];
     }
 
     /** An application that writes timestamps, and exits at its first failure. */

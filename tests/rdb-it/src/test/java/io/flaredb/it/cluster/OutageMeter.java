@@ -35,22 +35,27 @@ final class OutageMeter {
      * after the kill is acknowledged.
      */
     Duration measure(Runnable kill) {
-        db.raw().put(key, Bytes.utf8("before"));
+        awaitAcknowledgement();
         kill.run();
         long killedNanos = System.nanoTime();
-        while (!isAcknowledged()) {
-            if (System.nanoTime() - killedNanos > FlareProcess.DEADLINE.toNanos()) {
-                throw new AssertionError(name + ": writes did not resume");
-            }
-        }
+        awaitAcknowledgement();
         Duration outage = Duration.ofNanos(System.nanoTime() - killedNanos);
         durations.add(outage);
         return outage;
     }
 
+    private void awaitAcknowledgement() {
+        long startNanos = System.nanoTime();
+        while (!isAcknowledged()) {
+            if (System.nanoTime() - startNanos > FlareProcess.DEADLINE.toNanos()) {
+                throw new AssertionError(name + ": no write was acknowledged");
+            }
+        }
+    }
+
     private boolean isAcknowledged() {
         try {
-            db.raw().put(key, Bytes.utf8("after"));
+            db.raw().put(key, Bytes.utf8("probe"));
             return true;
         } catch (UnavailableException | OutcomeUnknownException e) {
             return false;

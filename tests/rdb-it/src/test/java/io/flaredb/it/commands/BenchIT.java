@@ -101,7 +101,9 @@ class BenchIT {
         } catch (IOException e) {
             Prerequisites.skipOrFail("fontconfig and a font");
         }
-        Path unwritable = Files.createDirectories(directory.resolve("gone")).resolve("bench.json");
+        // The file passes the check before the run, and then fails like a full disk.
+        Path unwritable =
+                Files.createSymbolicLink(directory.resolve("bench.json"), Path.of("/dev/full"));
         Path plot = directory.resolve("bench.png");
         try (FlareProcess bench =
                 FlareProcess.start(
@@ -111,7 +113,8 @@ class BenchIT {
                                 "--pd=" + dev.awaitReady().after("pd"),
                                 "--workload=put",
                                 "--in-flight=2",
-                                "--seconds=3",
+                                "--seconds=1",
+                                "--timeout=3m",
                                 "--warm-up=1ms",
                                 "--warm-up-limit=1ms",
                                 "--keys=10",
@@ -119,8 +122,6 @@ class BenchIT {
                                 "--plot=" + plot,
                                 "--progress"),
                         Map.of("DISPLAY", "127.0.0.1:1"))) {
-            bench.awaitStderr("put: preparing");
-            Files.delete(unwritable.getParent());
             ProcessResult finished = bench.awaitExit();
 
             assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(1);
@@ -139,6 +140,7 @@ class BenchIT {
                                 "--workload=put",
                                 "--in-flight=4",
                                 "--rate=50",
+                                "--timeout=3m",
                                 "--runs=2",
                                 "--seconds=1",
                                 "--warm-up=100ms",
@@ -249,6 +251,7 @@ class BenchIT {
                                 "--workload=put,get",
                                 "--in-flight=2",
                                 "--runs=100",
+                                "--timeout=3m",
                                 "--seconds=1",
                                 "--warm-up=1ms",
                                 "--warm-up-limit=1ms",

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.process.FlareProcess;
@@ -27,7 +26,7 @@ class DevIT {
     @Test
     void devAndEmbeddedStoreReadEachOthersData() {
         long before;
-        try (FlareDb embedded = FlareDb.openEmbedded(directory)) {
+        try (FlareDb embedded = FlareDb.openEmbedded(directory, FlareProcess.CLIENT_OPTIONS)) {
             embedded.raw().put(KEY, Bytes.utf8("embedded"));
             assertThat(embedded.cas().put(KEY, 0, Bytes.utf8("one")))
                     .isEqualTo(new CasResult.Swapped(1));
@@ -36,10 +35,7 @@ class DevIT {
 
         try (FlareProcess dev = dev()) {
             ReadyLine ready = dev.awaitReady();
-            try (FlareDb remote =
-                    FlareDb.connect(
-                            ready.after("pd"),
-                            FlareDbOptions.defaults().withTimeout(FlareProcess.DEADLINE))) {
+            try (FlareDb remote = FlareDb.connect(ready.after("pd"), FlareProcess.CLIENT_OPTIONS)) {
                 assertThat(remote.raw().get(KEY)).contains(Bytes.utf8("embedded"));
                 assertThat(remote.cas().put(KEY, 1, Bytes.utf8("two")))
                         .isEqualTo(new CasResult.Swapped(2));
@@ -53,7 +49,7 @@ class DevIT {
             dev.kill();
         }
 
-        try (FlareDb embedded = FlareDb.openEmbedded(directory)) {
+        try (FlareDb embedded = FlareDb.openEmbedded(directory, FlareProcess.CLIENT_OPTIONS)) {
             assertThat(embedded.cas().get(KEY)).contains(new VersionedValue(2, Bytes.utf8("two")));
             assertThat(embedded.tso().next()).isGreaterThan(before);
         }

@@ -10,7 +10,7 @@ import io.flaredb.it.cluster.ReplicatedCluster;
 import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeSpec;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;

@@ -6,7 +6,7 @@ import io.flaredb.it.fault.PowerLoss;
 import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Installation;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.PortAllocator;
 import io.flaredb.testlog.TestSeed;
 import java.io.IOException;
 import java.nio.file.Files;

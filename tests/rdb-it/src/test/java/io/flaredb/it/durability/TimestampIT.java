@@ -8,7 +8,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.it.load.LoadReport;
 import io.flaredb.it.load.TimestampLoad;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.PortAllocator;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

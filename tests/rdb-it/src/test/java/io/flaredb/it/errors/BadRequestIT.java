@@ -8,6 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.it.process.FirstRegion;
+import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.SingleNodeCluster;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
@@ -49,7 +50,7 @@ class BadRequestIT {
     @BeforeAll
     static void start(@TempDir Path directory) {
         cluster = SingleNodeCluster.started(directory);
-        db = FlareDb.connect(cluster.pdAddress());
+        db = FlareDb.connect(cluster.pdAddress(), FlareProcess.CLIENT_OPTIONS);
         db.raw().put(Bytes.utf8("untouched"), Bytes.utf8("value"));
     }
 
@@ -113,7 +114,8 @@ class BadRequestIT {
 
     @Test
     void acceptsKeyOfMaximumSize() {
-        ProcessResult put = cluster.cli().run("cas", "put", LONGEST_KEY, "v", "--expect", "0");
+        ProcessResult put =
+                cluster.cli().run("cas", "put", LONGEST_KEY, "v", "--expect=0", "--timeout=3m");
 
         assertThat(put.exitCode()).as(put.toString()).isZero();
     }

@@ -8,7 +8,7 @@ import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.PortAllocator;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;

@@ -2,7 +2,7 @@ package io.flaredb.it.etcd;
 
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.PortAllocator;
+import io.flaredb.testlog.PortAllocator;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;

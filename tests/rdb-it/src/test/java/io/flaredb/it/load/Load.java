@@ -3,6 +3,7 @@ package io.flaredb.it.load;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.it.process.FlareProcess;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -113,7 +114,12 @@ public final class Load implements AutoCloseable {
      */
     public void check(boolean storeRestarted) throws InterruptedException {
         gate.awaitEmpty();
-        writers.forEach(writer -> writer.check(clients.getFirst(), storeRestarted));
+        // The writers may have a short timeout. Each check reads before it changes any state.
+        for (VerifyingWriter writer : writers) {
+            await().atMost(FlareProcess.DEADLINE)
+                    .ignoreExceptionsInstanceOf(UnavailableException.class)
+                    .untilAsserted(() -> writer.check(clients.getFirst(), storeRestarted));
+        }
     }
 
     /** Resumes the writers. */

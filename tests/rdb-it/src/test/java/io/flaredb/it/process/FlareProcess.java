@@ -2,6 +2,7 @@ package io.flaredb.it.process;
 
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.client.FlareDbOptions;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -29,6 +30,10 @@ public final class FlareProcess implements AutoCloseable {
      * a loaded machine.
      */
     public static final Duration DEADLINE = Duration.ofMinutes(3);
+
+    /** The options of a client whose requests must succeed, however busy the machine is. */
+    public static final FlareDbOptions CLIENT_OPTIONS =
+            FlareDbOptions.defaults().withTimeout(DEADLINE);
 
     static final String JAVA_OPTIONS_PROPERTY = "flaredb.it.javaOptions";
 

@@ -1,5 +1,6 @@
 package io.flaredb.it.process;
 
+import io.flaredb.testlog.PortAllocator;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;

@@ -4,6 +4,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.testcerts.TestCertificates;
+import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -30,8 +31,8 @@ public final class SeaweedFs implements AutoCloseable {
                "credentials": [{"accessKey": "reader", "secretKey": "reader-secret"}]}]}
             """;
 
-    private final int port = freePort();
-    private final int httpsPort = freePort();
+    private final int port = PortAllocator.port();
+    private final int httpsPort = PortAllocator.port();
     private final TestCertificates.Identity identity;
     private final FlareProcess process;
     private final S3Client client;
@@ -58,11 +59,11 @@ public final class SeaweedFs implements AutoCloseable {
                                 "-s3.port.https=" + httpsPort,
                                 "-s3.cert.file=" + identity.cert(),
                                 "-s3.key.file=" + identity.key(),
-                                "-s3.port.grpc=" + freePort(),
+                                "-s3.port.grpc=" + PortAllocator.port(),
                                 "-s3.port.iceberg=0"));
         for (String server : List.of("master", "volume", "filer")) {
-            command.add("-%s.port=%d".formatted(server, freePort()));
-            command.add("-%s.port.grpc=%d".formatted(server, freePort()));
+            command.add("-%s.port=%d".formatted(server, PortAllocator.port()));
+            command.add("-%s.port.grpc=%d".formatted(server, PortAllocator.port()));
         }
         process = FlareProcess.start(command, Map.of());
         client =
@@ -88,10 +89,6 @@ public final class SeaweedFs implements AutoCloseable {
 
     private static void awaitSuccess(Runnable request) {
         await().atMost(FlareProcess.DEADLINE).ignoreExceptions().untilAsserted(request::run);
-    }
-
-    private static int freePort() {
-        return URI.create("//" + PortAllocator.address()).getPort();
     }
 
     public int port() {

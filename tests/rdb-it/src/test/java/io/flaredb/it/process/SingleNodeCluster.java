@@ -1,6 +1,7 @@
 package io.flaredb.it.process;
 
 import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.testlog.PortAllocator;
 import java.nio.file.Path;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
