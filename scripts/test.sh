@@ -152,7 +152,10 @@ run_tests() {
 trap 'kill -KILL $(descendants $$) 2>/dev/null; exit 130' INT TERM HUP
 
 # The compilation needs no disturbance.
-[ "$disturbance" = none ] || (maven . "${build[@]}" package -DskipTests) || exit 3
+if [ "$disturbance" != none ] && ! (maven . "${build[@]}" package -DskipTests) >"$output/build.log" 2>&1; then
+    tail -n 40 "$output/build.log"
+    exit 3
+fi
 
 status=0
 for run in $(seq "$runs"); do
