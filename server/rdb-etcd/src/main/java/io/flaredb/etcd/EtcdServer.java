@@ -131,7 +131,8 @@ public final class EtcdServer implements AutoCloseable {
                                 authenticator,
                                 keySpace,
                                 new RpcMetrics(environment.meterRegistry()),
-                                gatewayLimits),
+                                gatewayLimits,
+                                environment.clock()),
                         STOP_GRACE);
         try {
             members.publish(

@@ -77,7 +77,7 @@ class EtcdServerTest {
     @Test
     void keySpaceHasARegionThatCannotBeSplitOrMerged() {
         Bytes prefix = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME).prefix();
-        try (FlareDb db = FlareDb.connect(space.cluster().pdAddress().toString())) {
+        try (FlareDb db = space.connectNative()) {
             RegionInfo own =
                     await().until(
                                     () ->
@@ -105,7 +105,7 @@ class EtcdServerTest {
         try (EtcdServer other =
                         EtcdServer.start(
                                 space.cluster().store(), "other", new HostAndPort("127.0.0.1", 0));
-                FlareDb db = FlareDb.connect(space.cluster().pdAddress().toString())) {
+                FlareDb db = space.connectNative()) {
             ManagedChannel channel = TestKeySpace.connect(other.address());
             try {
                 var kv = KVGrpc.newBlockingStub(channel);
@@ -347,8 +347,14 @@ class EtcdServerTest {
     @Test
     void expiryDeletesTheKeysOfALease() {
         long lease =
-                space.leases().leaseGrant(LeaseGrantRequest.newBuilder().setTTL(2).build()).getID();
+                space.leases()
+                        .leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build())
+                        .getID();
         space.kv().put(put("leased", "").setLease(lease).build());
+        Bytes prefix = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME).prefix();
+        var clock = space.cluster().store().node().regionOf(prefix).clock();
+
+        clock.resetTo(clock.nowMillis() + Duration.ofSeconds(600).toMillis());
 
         await().atMost(Duration.ofMinutes(1))
                 .until(() -> space.kv().range(get("leased").build()).getCount() == 0);

@@ -7,6 +7,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.server.change.ChangeContext;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
@@ -34,16 +35,23 @@ public final class TestStores implements AutoCloseable {
 
     public static final Duration DEADLINE = Duration.ofSeconds(60);
 
+    /** A peer counts as alive for 90% of this time, which outlasts a JVM pause of 2 s. */
+    private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(3);
+
+    /** Earns the longest grace period before an election or a step-down. */
+    private static final int REPORTED_LAG_MILLIS = 1_000;
+
     private static final StoreOptions OPTIONS =
             StoreOptions.defaults()
                     .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
-                    .withElectionTimeout(Duration.ofSeconds(2))
+                    .withElectionTimeout(ELECTION_TIMEOUT)
                     .withHeartbeatInterval(Duration.ofMillis(100));
 
     private final Path dir;
     private final SharedPdClient pd;
     private final SnapshotGate snapshots = new SnapshotGate();
     private final TreeMap<Long, Running> running = new TreeMap<>();
+    private volatile int runningCount;
 
     private record Running(StoreNode node, RpcServer server, EventLoops loops) {
         void close() {
@@ -78,7 +86,11 @@ public final class TestStores implements AutoCloseable {
     }
 
     private StoreNode start(long id, StoreOptions options) {
-        StoreNode node = StoreNode.open(dir.resolve("store" + id), options, failure -> {});
+        StoreNode node =
+                StoreNode.open(
+                        dir.resolve("store" + id),
+                        options.withEnvironment(reportingLag(options.environment())),
+                        failure -> {});
         EventLoops loops = new EventLoops();
         RpcServer server =
                 RpcServer.start(
@@ -88,6 +100,7 @@ public final class TestStores implements AutoCloseable {
                         Duration.ofMillis(100),
                         loops);
         running.put(id, new Running(node, server, loops));
+        runningCount = running.size();
         node.join(pd, FakeClusterClient.of(node), server.address().toString());
         server.add(() -> ServerInterceptors.intercept(node.replication(), snapshots));
         server.add(node.newRegionService());
@@ -95,11 +108,32 @@ public final class TestStores implements AutoCloseable {
         return node;
     }
 
+    /**
+     * Makes a store report that it is busy, so that a leader survives several pauses in a row. A
+     * store that runs alone reports no lag, and thus detects the loss of its quorum promptly.
+     */
+    private ServerEnvironment reportingLag(ServerEnvironment base) {
+        ServerCondition condition = new ServerCondition(base.condition().clock());
+        condition.measureLagWith(() -> runningCount > 1 ? REPORTED_LAG_MILLIS : 0);
+        return new ServerEnvironment(
+                base.clock(),
+                base.meterRegistry(),
+                base.serverCredentials(),
+                base.channelCredentials(),
+                base.connectionLimits(),
+                base.accessControl(),
+                base.readiness(),
+                base.statuses(),
+                condition,
+                base.scheduler());
+    }
+
     /** Stops a store without notifying the placement driver. */
     public void stop(long id) {
         Running stopping = running.remove(id);
         if (stopping != null) {
             stopping.close();
+            runningCount = running.size();
         }
     }
 

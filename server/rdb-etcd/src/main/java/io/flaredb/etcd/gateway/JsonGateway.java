@@ -8,6 +8,7 @@ import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.memory.FairMemoryPool;
 import io.flaredb.rpc.monitor.RpcMetrics;
+import io.flaredb.rpc.time.TimeSource;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
 import io.grpc.Metadata;
@@ -53,14 +54,15 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
             EtcdAuthenticator authenticator,
             KeySpaceClient keySpace,
             RpcMetrics metrics,
-            GatewayLimits limits) {
+            GatewayLimits limits,
+            TimeSource clock) {
         this.routes = new GatewayRoutes(services);
         this.probes = new EtcdProbes(keySpace);
         this.metrics = metrics;
         this.limits = limits;
         this.maxElements = keySpace.limits().fields();
         this.authenticator = authenticator;
-        this.bodies = new FairMemoryPool(limits.totalBodyBytes(), System::nanoTime);
+        this.bodies = new FairMemoryPool(limits.totalBodyBytes(), clock::nanoTime);
     }
 
     /** Returns the paths at which a method is served. Visible for tests. */

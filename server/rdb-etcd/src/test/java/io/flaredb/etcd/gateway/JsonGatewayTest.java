@@ -14,6 +14,7 @@ import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.connection.ConnectionLimits;
+import io.flaredb.rpc.time.TimeSource;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import java.io.IOException;
 import java.net.Socket;
@@ -28,6 +29,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.OptionalLong;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -46,6 +48,7 @@ class JsonGatewayTest {
     private static final Duration SHORT = Duration.ofMillis(100);
 
     private final HttpClient http = HttpClient.newHttpClient();
+    private volatile OptionalLong frozenNanos = OptionalLong.empty();
     private TestKeySpace space;
 
     @BeforeAll
@@ -53,8 +56,14 @@ class JsonGatewayTest {
         space =
                 new TestKeySpace(
                         directory,
-                        ServerEnvironment.DEFAULT.withConnectionLimits(
-                                new ConnectionLimits(MAX_CLIENTS, 100)));
+                        ServerEnvironment.DEFAULT
+                                .withClock(
+                                        new TimeSource(System::currentTimeMillis, this::nanoTime))
+                                .withConnectionLimits(new ConnectionLimits(MAX_CLIENTS, 100)));
+    }
+
+    private long nanoTime() {
+        return frozenNanos.orElseGet(System::nanoTime);
     }
 
     @AfterAll
@@ -203,11 +212,12 @@ class JsonGatewayTest {
                 .contains("request is too large");
         try (EtcdServer server = space.serve(new GatewayLimits(20_000, 15_000, LONG, LONG))) {
             HostAndPort address = server.address();
-            await().until(() -> { // on a slow machine, the first body counts as stalled
-                try (Socket ignored = awaitContinue(address, padded.length())) {
-                    return post(address, "/v3/kv/range", padded).statusCode() == 429;
-                }
-            });
+            frozenNanos = OptionalLong.of(System.nanoTime()); // the first body must not stall
+            try (Socket ignored = awaitContinue(address, padded.length())) {
+                assertThat(post(address, "/v3/kv/range", padded).statusCode()).isEqualTo(429);
+            } finally {
+                frozenNanos = OptionalLong.empty();
+            }
             await().until(() -> post(address, "/v3/kv/range", padded).statusCode() == 200);
         }
     }

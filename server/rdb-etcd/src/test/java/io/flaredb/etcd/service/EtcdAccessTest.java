@@ -124,6 +124,7 @@ class EtcdAccessTest {
                 FlareDb.connect(
                         space.cluster().pdAddress().toString(),
                         FlareDbOptions.defaults()
+                                .withTimeout(Duration.ofMinutes(1))
                                 .withCredentials(ca.client("root").channelCredentials()));
         admin.cluster().pauseScheduler("balance-replicas");
         admin.auth().createRole("app");
@@ -425,10 +426,10 @@ class EtcdAccessTest {
         var kv = KVGrpc.newBlockingStub(connect(false, ca.client("alice").channelCredentials()));
         var written = kv.put(put("app/header", "1").build()).getHeader();
 
-        var header =
-                AuthGrpc.newBlockingStub(connect(true, ca.anonymous()))
-                        .authenticate(login("alice", admin.auth().createToken("alice").token()))
-                        .getHeader();
+        var auth = AuthGrpc.newBlockingStub(connect(true, ca.anonymous()));
+        var login = login("alice", admin.auth().createToken("alice").token());
+
+        var header = RefreshedResponses.of(() -> auth.authenticate(login)).getHeader();
 
         assertThat(header).isEqualTo(written.toBuilder().setMemberId(header.getMemberId()).build());
     }

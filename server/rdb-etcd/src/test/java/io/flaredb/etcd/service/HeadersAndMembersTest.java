@@ -37,7 +37,7 @@ class HeadersAndMembersTest {
             MemberListResponse members;
             try (space) {
                 long term = space.kv().put(put("k", "v").build()).getHeader().getRaftTerm();
-                members = membersAt(idle.address());
+                members = RefreshedResponses.of(() -> membersAt(idle.address()));
                 assertThat(members.getHeader().getRaftTerm()).isEqualTo(term);
                 assertThat(members.getMembersList()).hasSize(2);
             }
@@ -54,7 +54,10 @@ class HeadersAndMembersTest {
             shared.state(KeySpaceClient.AS_NODE).join();
 
             try (EtcdServer isolated = EtcdServer.start(store, "later", ANY_PORT)) {
-                assertThat(membersAt(isolated.address()).getHeader().getRaftTerm())
+                assertThat(
+                                RefreshedResponses.of(() -> membersAt(isolated.address()))
+                                        .getHeader()
+                                        .getRaftTerm())
                         .isGreaterThanOrEqualTo(shared.header(0).getRaftTerm());
             }
         }

@@ -550,6 +550,7 @@ class EtcdWatchTest {
                         FlareDb.connect(
                                 cluster.pdAddress().toString(),
                                 FlareDbOptions.defaults()
+                                        .withTimeout(Duration.ofMinutes(1))
                                         .withCredentials(ca.client("root").channelCredentials()))) {
             admin.auth().createRole("reader");
             admin.auth().grant("reader", Permission.READ, Bytes.utf8(prefix));

@@ -34,6 +34,7 @@ import io.grpc.ServerCall;
 import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
 import io.grpc.ServerInterceptors;
+import io.grpc.stub.MetadataUtils;
 import io.grpc.stub.StreamObserver;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -196,8 +197,32 @@ class AdmissionControlTest {
 
     @Test
     void aCallThatTimesOutCountsAsFailed() {
-        put(connect("other").withDeadlineAfter(Duration.ofSeconds(3)), 1);
+        put(withServerTimeout(connect("other"), 100), 1);
+
         await().atMost(TIMEOUT).until(() -> errors.failed() == 1);
+    }
+
+    /** A client's timer ends slightly before the server's. */
+    @Test
+    void aCallThatIsCancelledJustBeforeItsDeadlineCountsAsFailed() throws Exception {
+        var other = connect("other");
+        var renewal = LeaseKeepAliveRequest.getDefaultInstance();
+        other.leaseKeepAlive(renewal).get(); // connects
+        Future<?> call = put(withServerTimeout(other, 99), 1).getFirst();
+        other.leaseKeepAlive(renewal).get(); // arrives after the put
+
+        call.cancel(true);
+
+        await().atMost(TIMEOUT).until(() -> errors.failed() == 1);
+    }
+
+    /** Unlike a deadline, this timeout starts only when the call has reached the server. */
+    private static FlareKvGrpc.FlareKvFutureStub withServerTimeout(
+            FlareKvGrpc.FlareKvFutureStub stub, int millis) {
+        Metadata headers = new Metadata();
+        headers.put(
+                Metadata.Key.of("grpc-timeout", Metadata.ASCII_STRING_MARSHALLER), millis + "m");
+        return stub.withInterceptors(MetadataUtils.newAttachHeadersInterceptor(headers));
     }
 
     @Test

@@ -22,7 +22,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -32,7 +31,9 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 /** Tests adding a replica that never responds to the leader. */
 @Timeout(120)
 @Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
+@SuppressWarnings("NullAway.Init") // each test chooses its election timeout
 class ConfChangeCoordinatorTest {
+    private static final Duration SHORT = Duration.ofMillis(200);
     private static final long UNRESPONSIVE_STORE = 99;
     private static final Peer NEW =
             Peer.newBuilder().setId(77).setStoreId(UNRESPONSIVE_STORE).build();
@@ -43,9 +44,13 @@ class ConfChangeCoordinatorTest {
     private StoreNode node;
     private RegionPeer region;
 
-    @BeforeEach
-    void start() {
-        node = StoreNode.open(dataDir, TestStores.DEFAULTS, failure -> {});
+    /** The leader abandons the new replica after a few election timeouts. */
+    private void start(Duration electionTimeout) {
+        node =
+                StoreNode.open(
+                        dataDir,
+                        TestStores.DEFAULTS.withElectionTimeout(electionTimeout),
+                        failure -> {});
         node.join(new FakePdClient(), FakeClusterClient.of(node), "127.0.0.1:1");
         node.start();
         changes = admin.coordinatorOn(node, NEW.getId());
@@ -60,6 +65,8 @@ class ConfChangeCoordinatorTest {
 
     @Test
     void destroysReplicaThatDoesNotCatchUp() {
+        start(SHORT);
+
         assertThatThrownBy(() -> resultOf(changes.addPeer(region, UNRESPONSIVE_STORE)))
                 .isInstanceOf(ChangeFailedException.class);
         assertThat(admin.created).containsOnly(NEW); // repeated calls probe the store
@@ -68,6 +75,7 @@ class ConfChangeCoordinatorTest {
 
     @Test
     void rejectsLeaderTransferDuringConfChange() {
+        start(SHORT);
         long own = region.self().getStoreId();
         resultOf(changes.transferLeader(region, own)); // already the leader
         List<Throwable> rejections = new CopyOnWriteArrayList<>();
@@ -88,6 +96,7 @@ class ConfChangeCoordinatorTest {
 
     @Test
     void keepsReplicaWhenOutcomeIsUnknown() {
+        start(Duration.ofMinutes(1));
         CompletableFuture<Region> adding = changes.addPeer(region, UNRESPONSIVE_STORE);
         await().atMost(Duration.ofSeconds(30)).until(() -> !admin.created.isEmpty());
         region.group().close(); // closing the node would first abort the addition

@@ -10,8 +10,11 @@ import io.flaredb.kv.lease.LeaseRecord;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** The grace period of leases after an outage, on two replicas that both form the quorum. */
+@Execution(ExecutionMode.CONCURRENT) // the tests mostly wait for timeouts
 class LeaseGraceTest {
     private static final long TTL_MILLIS = 10_000;
     private static final long ENDED = -1;

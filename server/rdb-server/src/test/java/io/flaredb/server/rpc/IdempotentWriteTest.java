@@ -41,18 +41,25 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(60)
 class IdempotentWriteTest {
     private static final ByteString KEY = ByteString.copyFromUtf8("key");
+    private static final Duration SESSION_TTL = Duration.ofDays(1);
 
     @TempDir Path dataDir;
+    private final AtomicLong skewMillis = new AtomicLong();
     private GrpcStoreFixture store;
     private FlareKvBlockingStub kv;
     private RegionContext context;
 
     @BeforeEach
     void start() {
+        TimeSource clock =
+                new TimeSource(
+                        () -> System.currentTimeMillis() + skewMillis.get(),
+                        () -> System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(skewMillis.get()));
         StoreOptions options =
                 TestStores.DEFAULTS
                         .withHeartbeatInterval(Duration.ofMillis(100))
-                        .withSessionTtl(Duration.ofSeconds(1));
+                        .withSessionTtl(SESSION_TTL)
+                        .withEnvironment(ServerEnvironment.DEFAULT.withClock(clock));
         store =
                 new GrpcStoreFixture(
                         dataDir, options, ReadLimits.DEFAULT, IdempotentWriteTest::rethrow);
@@ -152,7 +159,7 @@ class IdempotentWriteTest {
     @Test
     void expiresIdleSessionAndReturnsSessionExpired() {
         swap(id(1), 0, "one");
-        awaitSessionExpiry();
+        expireSessions();
         var rejected = swap(id(1), 0, "one").getRegionError();
         assertThat(rejected.getSessionExpired().getMinSessionStartMs()).isEqualTo(1);
         assertThat(resolve(id(1)).getRegionError().hasSessionExpired()).isTrue();
@@ -175,7 +182,7 @@ class IdempotentWriteTest {
     void acceptsSuccessorOfLatestValidSession() {
         long late = (1L << 47) + System.currentTimeMillis(); // the latest valid start
         swap(id(1).toBuilder().setSessionStartMs(late).build(), 0, "one");
-        awaitSessionExpiry();
+        expireSessions();
 
         var rejected = swap(id(1), 0, "one").getRegionError().getSessionExpired();
         assertThat(rejected.getMinSessionStartMs()).isEqualTo(late + 1);
@@ -188,55 +195,22 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void expiresSessionsByTheInjectedClock(@TempDir Path otherDirectory) {
-        AtomicLong skewMillis = new AtomicLong();
-        TimeSource clock =
-                new TimeSource(
-                        () -> System.currentTimeMillis() + skewMillis.get(),
-                        () -> System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(skewMillis.get()));
-        store.close();
-        store =
-                new GrpcStoreFixture(
-                        otherDirectory,
-                        TestStores.DEFAULTS
-                                .withHeartbeatInterval(Duration.ofMillis(100))
-                                .withSessionTtl(Duration.ofDays(1))
-                                .withEnvironment(ServerEnvironment.DEFAULT.withClock(clock)),
-                        ReadLimits.DEFAULT,
-                        IdempotentWriteTest::rethrow);
-        kv = FlareKvGrpc.newBlockingStub(store.channel());
-        context = store.context();
+    void expiresSessionsByTheInjectedClock() {
         swap(id(1), 0, "one");
 
-        Awaitility.await()
-                .atMost(Duration.ofSeconds(30))
-                .until(() -> {
-                    skewMillis.addAndGet(Duration.ofDays(2).toMillis());
-                    return store.node()
-                                    .regions()
-                                    .iterator()
-                                    .next()
-                                    .stateMachine()
-                                    .sessions()
-                                    .idleSinceMillis()
-                            == Long.MAX_VALUE;
-                });
+        expireSessions();
 
         assertThat(swap(id(1), 0, "one").getRegionError().hasSessionExpired()).isTrue();
     }
 
-    private void awaitSessionExpiry() {
+    /** Advances the clock repeatedly, because a leader first waits for one TTL. */
+    private void expireSessions() {
+        var sessions = store.node().regions().iterator().next().stateMachine().sessions();
         Awaitility.await()
-                .atMost(Duration.ofSeconds(30))
-                .until(() ->
-                        store.node()
-                                        .regions()
-                                        .iterator()
-                                        .next()
-                                        .stateMachine()
-                                        .sessions()
-                                        .idleSinceMillis()
-                                == Long.MAX_VALUE);
+                .until(() -> {
+                    skewMillis.addAndGet(SESSION_TTL.multipliedBy(2).toMillis());
+                    return sessions.idleSinceMillis() == Long.MAX_VALUE;
+                });
     }
 
     @Test
