@@ -1,5 +1,7 @@
 package io.flaredb.server;
 
+import com.google.common.collect.ConcurrentHashMultiset;
+import com.google.common.collect.Multiset;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -38,6 +40,9 @@ final class SharedPdClient implements PdClient {
     private final Region bootstrapRegion;
     private Region descriptor; // guarded by this
     final AtomicLong regionLookups = new AtomicLong();
+
+    /** Holds the ID of a store once for each of its heartbeats. */
+    final Multiset<Long> heartbeats = ConcurrentHashMultiset.create();
 
     /** The stores that are listed although they have not registered. */
     final Set<Long> listedOnly = ConcurrentHashMap.newKeySet();
@@ -93,6 +98,7 @@ final class SharedPdClient implements PdClient {
 
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
+        heartbeats.add(request.getStoreId());
         return StoreHeartbeatResponse.getDefaultInstance();
     }
 

@@ -4,6 +4,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.raft.jraft.JRaftTimerFactory;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
@@ -39,7 +40,7 @@ public final class TestStores implements AutoCloseable {
     private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(3);
 
     /** Earns the longest grace period before an election or a step-down. */
-    private static final int REPORTED_LAG_MILLIS = 1_000;
+    private static final int ASSUMED_LAG_MILLIS = 1_000;
 
     private static final StoreOptions OPTIONS =
             StoreOptions.defaults()
@@ -89,7 +90,7 @@ public final class TestStores implements AutoCloseable {
         StoreNode node =
                 StoreNode.open(
                         dir.resolve("store" + id),
-                        options.withEnvironment(reportingLag(options.environment())),
+                        options.withEnvironment(assumingLag(options.environment())),
                         failure -> {});
         EventLoops loops = new EventLoops();
         RpcServer server =
@@ -109,12 +110,16 @@ public final class TestStores implements AutoCloseable {
     }
 
     /**
-     * Makes a store report that it is busy, so that a leader survives several pauses in a row. A
-     * store that runs alone reports no lag, and thus detects the loss of its quorum promptly.
+     * Makes a store's failure detection assume a busy machine, so that a leader survives several
+     * pauses in a row. A store that runs alone has no lag, and none is sent to other stores, so the
+     * last store detects the loss of its quorum promptly.
      */
-    private ServerEnvironment reportingLag(ServerEnvironment base) {
+    private ServerEnvironment assumingLag(ServerEnvironment base) {
         ServerCondition condition = new ServerCondition(base.condition().clock());
-        condition.measureLagWith(() -> runningCount > 1 ? REPORTED_LAG_MILLIS : 0);
+        condition.measureLagWith(() ->
+                runningCount > 1 && JRaftTimerFactory.isDetectingFailure()
+                        ? ASSUMED_LAG_MILLIS
+                        : 0);
         return new ServerEnvironment(
                 base.clock(),
                 base.meterRegistry(),
@@ -161,8 +166,27 @@ public final class TestStores implements AutoCloseable {
         return await().atMost(DEADLINE).until(this::currentLeader, leader -> leader != null);
     }
 
-    /** Waits until the initial transfer to the preferred leader, peer 1, is over. */
+    /** Makes a store campaign now, unless its region has had an election in the meantime. */
+    public void campaign(long id) {
+        RegionPeer candidate = node(id).regions().iterator().next();
+        long term = candidate.term();
+        int before = pd.heartbeats.count(id);
+        // Between two heartbeats, the store reads the addresses of the others.
+        await().pollInterval(Duration.ofMillis(10))
+                .until(() -> pd.heartbeats.count(id) >= before + 2);
+        if (candidate.term() == term) {
+            ImmediateElection.start(pd.clusterId, candidate, address(id));
+        }
+    }
+
+    /** Waits for a leader that will not transfer its leadership to the preferred one, peer 1. */
     public RegionPeer awaitStableLeader() {
+        if (running.containsKey(1L)
+                && node(1).regions().stream()
+                        .anyMatch(region ->
+                                region.term() == 0 && region.descriptor().getPeersCount() > 1)) {
+            campaign(1);
+        }
         return await().atMost(DEADLINE)
                 .until(
                         this::currentLeader,
@@ -170,6 +194,14 @@ public final class TestStores implements AutoCloseable {
                                 leader != null
                                         && (leader.self().getId() == 1
                                                 || leader.state().term() > 1));
+    }
+
+    /**
+     * Waits until a split's child can elect a leader at once: a store grants no vote during its
+     * first election timeout.
+     */
+    public void awaitVoting() {
+        awaitStableLeader().group().aliveVoters().join();
     }
 
     private @Nullable RegionPeer currentLeader() {

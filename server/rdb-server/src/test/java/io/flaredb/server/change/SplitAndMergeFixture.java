@@ -47,7 +47,9 @@ abstract class SplitAndMergeFixture {
         for (long store : members) {
             start(store);
         }
-        stores.awaitStableLeader();
+        if (members.length > 1) {
+            stores.awaitVoting();
+        }
         put(LEFT, "k");
         put(LEFT, "x");
     }

@@ -65,6 +65,10 @@ final class ExpiryFixture implements AutoCloseable {
         stores.stop(id);
     }
 
+    void campaign(long id) {
+        stores.campaign(id);
+    }
+
     void restart(long id) {
         stores.stop(id);
         start(id);

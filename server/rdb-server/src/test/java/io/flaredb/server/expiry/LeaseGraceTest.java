@@ -34,6 +34,7 @@ class LeaseGraceTest {
             ExpiryFixture.await(() -> !cluster.peer(1).isLeader());
             cluster.advanceOn(60_000, 1);
             cluster.start(2);
+            cluster.campaign(1);
 
             ExpiryFixture.await(() -> deadline(cluster, lease) != granted);
             assertThat(deadline(cluster, lease)).isEqualTo(granted + 60_000);
@@ -61,6 +62,7 @@ class LeaseGraceTest {
             cluster.advanceOn(1_001, 1);
             ExpiryFixture.await(() -> !cluster.peer(1).isLeader());
             cluster.start(2);
+            cluster.campaign(1);
 
             ExpiryFixture.await(() -> deadline(cluster, lease) != granted);
             assertThat(deadline(cluster, lease)).isGreaterThan(granted);

@@ -65,6 +65,7 @@ class LeaderTenureTest {
     /** The release on the other leader cannot know of the write, which has passed its check. */
     @Test
     void writeDoesNotAttachAKeyAfterAnotherLeaderHasReleasedItsLease() {
+        stores.awaitVoting();
         RegionPeer parent = lead(KEY, 1);
         stores.node(1).rangeChanges().split(parent, Bytes.utf8("m"), false).join();
         RegionPeer leases = lead(LEASE_PREFIX, 1);
