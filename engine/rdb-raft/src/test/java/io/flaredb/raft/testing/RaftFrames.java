@@ -44,7 +44,9 @@ public final class RaftFrames {
             implements StreamObserver<Frames> {
         @Override
         public void onNext(Frames frames) {
-            response.complete(frames.getFrames(0));
+            frames.getFramesList().stream()
+                    .filter(frame -> frame.getCall() != 0) // skips progress reports
+                    .forEach(response::complete);
         }
 
         @Override

@@ -202,9 +202,12 @@ class MembershipTest {
         c.close();
         awaitState(deadId, PD_MEMBER_STATE_UNREACHABLE);
         assertThat(d.node.isInitialized()).as("promoted before the down time").isFalse();
+        // Each step makes the candidate's heartbeat stale, so a maintenance round must fit between
+        // two.
         eventually()
+                .pollInterval(Duration.ofSeconds(1))
                 .until(() -> {
-                    skippedNanos.addAndGet(Duration.ofMinutes(1).toNanos());
+                    skippedNanos.addAndGet(options.maxStoreDownTime().toNanos());
                     registerAll();
                     return a.node.state().members().wasRemoved(deadId);
                 });
@@ -334,6 +337,7 @@ class MembershipTest {
     }
 
     private void decommission(MemberProcess process) {
+        registerAll(); // a store without a recent heartbeat does not count
         DecommissionStoreRequest request =
                 DecommissionStoreRequest.newBuilder()
                         .setClusterId(cluster)

@@ -88,7 +88,7 @@ public final class ThreeMembers implements AutoCloseable {
         return await().pollInSameThread()
                 .pollDelay(Duration.ZERO)
                 .pollInterval(Duration.ofMillis(10))
-                .atMost(Duration.ofSeconds(45))
+                .atMost(Duration.ofSeconds(60))
                 .ignoreExceptions();
     }
 
