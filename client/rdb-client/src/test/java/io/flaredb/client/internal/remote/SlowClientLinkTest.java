@@ -63,6 +63,10 @@ class SlowClientLinkTest extends SingleStoreFixture {
         }
     }
 
+    /**
+     * The upload takes 4.5 s, and the per-attempt timeout for its size is 4 s. That exceeds a pause
+     * plus the time between two window updates, which are the only data that the client receives.
+     */
     @Test
     void largeRequestIsSentOnce() throws IOException {
         storeServer.close();
@@ -70,7 +74,9 @@ class SlowClientLinkTest extends SingleStoreFixture {
         try (TcpProxy link = connectSlowly()) {
             int connections = storeServer.connections.get();
 
-            db.raw().put(KEY, LARGE);
+            link.throttle(2 * MIB / 3);
+
+            db.raw().put(KEY, Bytes.wrap(new byte[3 * MIB]));
 
             assertThat(store.calls()).isOne();
             assertThat(storeServer.connections).hasValue(connections); // a hedge would reconnect
