@@ -1,7 +1,10 @@
 package io.flaredb.cluster;
 
+import static org.awaitility.Awaitility.await;
+
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
@@ -51,9 +54,22 @@ public final class LocalCluster implements AutoCloseable {
     /** Merges all regions into the first. */
     public static void mergeAll(FlareDb db) {
         List<RegionInfo> regions = db.cluster().regions();
-        regions.stream()
-                .skip(1)
-                .forEach(each -> db.cluster().mergeRegions(each.id(), regions.getFirst().id()));
+        regions.stream().skip(1).forEach(each -> merge(db, each.id(), regions.getFirst().id()));
+    }
+
+    /**
+     * Merges two regions. A store aborts a merge without effect if a pause would keep the source
+     * frozen for too long. Only that rejection is retried.
+     */
+    public static long merge(FlareDb db, long oneId, long otherId) {
+        return await().pollInSameThread()
+                .dontCatchUncaughtExceptions()
+                .pollDelay(Duration.ZERO)
+                .ignoreExceptionsMatching(e ->
+                        e instanceof RequestRejectedException
+                                && String.valueOf(e.getMessage())
+                                        .endsWith("a replica did not respond within 2 s"))
+                .until(() -> db.cluster().mergeRegions(oneId, otherId), unused -> true);
     }
 
     private PlacementDriverServer startPlacement(HostAndPort address) {

@@ -132,10 +132,10 @@ class RestoreFailureTest {
         restoreWith(
                 FIRST_CLOSE,
                 () ->
-                        db.cluster()
-                                .mergeRegions(
-                                        db.cluster().regions().getLast().id(),
-                                        db.cluster().splitRegion(utf8("c"))));
+                        LocalCluster.merge(
+                                db,
+                                db.cluster().regions().getLast().id(),
+                                db.cluster().splitRegion(utf8("c"))));
 
         assertThat(contents()).containsExactly("a=a@1", "z=z@1");
     }

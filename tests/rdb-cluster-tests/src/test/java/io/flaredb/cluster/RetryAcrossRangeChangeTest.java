@@ -115,7 +115,7 @@ class RetryAcrossRangeChangeTest {
         assertThat(db.cluster().regions()).extracting(RegionInfo::id).containsExactly(left, right);
 
         proxy.dropNextWriteResponse(() -> {});
-        assertThat(proxied.cluster().mergeRegions(left, right)).isEqualTo(left);
+        assertThat(LocalCluster.merge(proxied, left, right)).isEqualTo(left);
         assertThat(db.cluster().regions()).hasSize(1);
     }
 

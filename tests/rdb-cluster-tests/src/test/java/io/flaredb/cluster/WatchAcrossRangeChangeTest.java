@@ -65,7 +65,7 @@ class WatchAcrossRangeChangeTest {
 
     private void mergeAt(int index) {
         List<RegionInfo> regions = db.cluster().regions();
-        db.cluster().mergeRegions(regions.get(index).id(), regions.get(index + 1).id());
+        LocalCluster.merge(db, regions.get(index).id(), regions.get(index + 1).id());
     }
 
     private WatchCursor cursor() {

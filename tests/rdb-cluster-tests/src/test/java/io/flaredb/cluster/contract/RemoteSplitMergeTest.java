@@ -117,7 +117,7 @@ class RemoteSplitMergeTest extends SplitMergeContract {
                                 .peerStoreIds()
                                 .contains(left.peerStoreIds().getFirst()));
 
-        cluster.mergeRegions(left.id(), right);
+        LocalCluster.merge(admin, left.id(), right);
 
         assertThat(db.raw().get(key)).contains(key);
         ConsistencyReport report = cluster.checkRegion(left.id());

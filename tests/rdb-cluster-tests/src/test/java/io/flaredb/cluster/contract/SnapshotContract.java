@@ -20,6 +20,7 @@ import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.snapshot.SnapshotReader;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedEntry;
+import io.flaredb.cluster.LocalCluster;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -95,7 +96,7 @@ abstract class SnapshotContract {
         try (Snapshot snapshot = db.snapshot(range)) {
             putAll(NEW);
             long middle = db.cluster().regions().get(1).id();
-            db.cluster().mergeRegions(middle, db.cluster().splitRegion(utf8("gg")));
+            LocalCluster.merge(db, middle, db.cluster().splitRegion(utf8("gg")));
             snapshot.renew();
 
             for (boolean reverse : List.of(false, true)) {

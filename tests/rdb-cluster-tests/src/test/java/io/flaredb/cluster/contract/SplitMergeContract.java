@@ -87,7 +87,7 @@ abstract class SplitMergeContract {
         assertThat(cluster.regions())
                 .extracting(RegionInfo::epoch)
                 .isEqualTo(before.stream().map(RegionInfo::epoch).toList());
-        assertThat(cluster.mergeRegions(last, middle)).isEqualTo(middle);
+        assertThat(LocalCluster.merge(admin, last, middle)).isEqualTo(middle);
         assertThat(cluster.regions()).extracting(RegionInfo::id).containsExactly(first, middle);
     }
 
