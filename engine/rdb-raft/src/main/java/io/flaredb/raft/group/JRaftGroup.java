@@ -12,6 +12,7 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.JRaftExecutors;
 import io.flaredb.raft.jraft.PeerIdCodec;
+import io.flaredb.raft.jraft.UnlimitedLease;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.raft.snapshot.ExportableReplica;
 import io.flaredb.raft.snapshot.SnapshotInstallRecovery;
@@ -550,6 +551,14 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
         }
         leaderSinceNanos = System.nanoTime();
         updateState(new GroupState(GroupState.Role.LEADER, self, term));
+    }
+
+    void onLeaderStop() {
+        updateState(new GroupState(GroupState.Role.FOLLOWER, null, state.term()));
+        Node running = node;
+        if (running != null) {
+            UnlimitedLease.end(running);
+        }
     }
 
     /**

@@ -208,7 +208,7 @@ final class StateMachineAdapter<R> implements StateMachine {
 
     @Override
     public void onLeaderStop(Status status) {
-        group.updateState(new GroupState(GroupState.Role.FOLLOWER, null, group.state().term()));
+        group.onLeaderStop();
     }
 
     @Override

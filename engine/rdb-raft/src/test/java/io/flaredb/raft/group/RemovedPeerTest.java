@@ -188,6 +188,27 @@ class RemovedPeerTest {
                                                 .hasCauseInstanceOf(NotLeaderException.class)));
     }
 
+    /** The new peer lacks the joint entry, so only the former leader can be elected. */
+    @Test
+    void onlyOldVoterCampaignsAfterItStepsDownInAJointConfiguration() {
+        gates.set(groupId, new Gate(peer -> true, (peer, entry) -> entry.getOldPeersCount() == 0));
+        cluster.startAll(REGION, 1);
+        cluster.pinLeader();
+        cluster.put("key", "before");
+        cluster.open(2, gates::wrap);
+        var unused = cluster.group(1).addPeer(peer(2));
+        cluster.store(2).start(REGION, 2, RaftConfiguration.UNKNOWN);
+        eventually().until(() -> !logOf(1).oldVoters().isEmpty());
+        cluster.group(2).close();
+        cluster.setElectionTimeout(TestCluster.FAST_ELECTIONS.electionTimeout());
+        eventually().until(() -> !cluster.group(1).isElected());
+
+        gates.open(groupId, termOf(1));
+        cluster.store(2).start(REGION, 2, RaftConfiguration.UNKNOWN);
+
+        cluster.put("key", "after");
+    }
+
     private void restart(long store) {
         cluster.group(store).close();
         cluster.store(store).start(REGION, store, RaftConfiguration.UNKNOWN);
