@@ -4,9 +4,11 @@ import java.io.IOException;
 import java.net.DatagramSocket;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.stream.Stream;
 
 /**
  * Allocates TCP ports that no other test takes, also while their owner does not listen. Use it
@@ -36,6 +38,14 @@ public final class PortAllocator {
     /** Returns an unused loopback address as {@code host:port}. */
     public static String address() {
         return "127.0.0.1:" + port();
+    }
+
+    /**
+     * Returns unused loopback addresses in ascending order. Among the nodes of a new cluster, the
+     * one with the lowest address runs the initialization.
+     */
+    public static List<String> addresses(int count) {
+        return Stream.generate(PortAllocator::address).limit(count).sorted().toList();
     }
 
     /** Returns an unused port of the loopback interface. */

@@ -29,9 +29,10 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs {@code flaredb node} and {@code flaredb init} in this JVM. */
 class NodeCommandsTest {
     private final List<InProcessDaemon> started = new ArrayList<>();
-    private final String a = PortAllocator.address();
-    private final String b = PortAllocator.address();
-    private final String c = PortAllocator.address();
+    private final List<String> addresses = PortAllocator.addresses(3);
+    private final String a = addresses.get(0);
+    private final String b = addresses.get(1);
+    private final String c = addresses.get(2);
 
     @TempDir Path directory;
 

@@ -76,7 +76,8 @@ class OneReachableNodeTest {
     private static final HostAndPort ANY_PORT = new HostAndPort("127.0.0.1", 0);
 
     private final List<CompletableFuture<NodeServer>> nodes = new ArrayList<>();
-    private final List<HostAndPort> addresses = new ArrayList<>();
+    private final List<HostAndPort> addresses =
+            PortAllocator.addresses(3).stream().map(HostAndPort::parse).toList();
     private TestCertificates ca;
     private FlareDb direct;
     private int leaderPort;
@@ -88,9 +89,6 @@ class OneReachableNodeTest {
     @BeforeAll
     void startCluster(@TempDir Path directory) throws IOException {
         ca = new TestCertificates(directory.resolve("certs"));
-        for (int i = 0; i < 3; i++) {
-            addresses.add(ANY_PORT.withPort(PortAllocator.port()));
-        }
         for (HostAndPort address : addresses) {
             ServerEnvironment environment = nodeEnvironment();
             NodeDirectory data = new NodeDirectory(directory.resolve("node-" + address.port()));

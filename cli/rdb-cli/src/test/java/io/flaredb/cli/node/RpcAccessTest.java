@@ -161,7 +161,8 @@ class RpcAccessTest {
 
     private final List<ManagedChannel> channels = new ArrayList<>();
     private final List<CompletableFuture<NodeServer>> nodes = new ArrayList<>();
-    private final List<HostAndPort> addresses = new ArrayList<>();
+    private final List<HostAndPort> addresses =
+            PortAllocator.addresses(2).stream().map(HostAndPort::parse).toList();
     private final List<AccessControl> accessControls = new ArrayList<>();
     private final AtomicLong clockOffsetMs = new AtomicLong();
     private final AtomicLong nextId = new AtomicLong(1);
@@ -174,8 +175,6 @@ class RpcAccessTest {
     @BeforeAll
     void startCluster(@TempDir Path directory) throws Exception {
         ca = new TestCertificates(directory.resolve("certs"));
-        addresses.add(HostAndPort.parse(PortAllocator.address()));
-        addresses.add(HostAndPort.parse(PortAllocator.address()));
         for (HostAndPort address : addresses) {
             startNode(directory.resolve("node-" + address.port()), address);
         }
