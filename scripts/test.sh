@@ -128,6 +128,7 @@ pause_test_jvms() {
 # Runs the tests once, with Maven's output in file $1.
 run_tests() {
     local maven status=0
+    touch "$1" # tail may start before Maven
     (
         if [ "$disturbance" = one-core ]; then
             taskset -cp "$(taskset -cp $BASHPID | sed 's/.*[ ,-]//')" $BASHPID >/dev/null
@@ -141,7 +142,8 @@ run_tests() {
         busy) for _ in $(seq "$(nproc)"); do spin $maven & done ;;
         pauses) pause_test_jvms $maven & ;;
     esac
-    tail -n +1 -f --pid=$maven "$1" | grep --line-buffered -E '^[^ ]+: Tests run|^  (skipped|FAILED) |^    (log|seed|repeat): ' &
+    tail -n +1 -f --pid=$maven "$1" |
+        sed -unE 's/\x1b\[0m//g; /^[^ ]+: Tests run|^  (skipped|FAILED) |^    (log|seed|repeat): /p' &
     wait $maven || status=$?
     wait
     return $status

@@ -62,6 +62,9 @@ public final class RaftScheduler {
 
     private static final AtomicBoolean WATCHDOG_RUNNING = new AtomicBoolean();
 
+    /** The watchdog moves tasks only under this lock, so a test can suspend it. */
+    static final Object WATCHDOG_LOCK = new Object();
+
     /** Retries a wake-up after thread creation has failed. Its own thread is started eagerly. */
     private static final Executor RETRY_EXECUTOR =
             CompletableFuture.delayedExecutor(
@@ -354,8 +357,8 @@ public final class RaftScheduler {
         do {
             while (!WORKERS.isEmpty()) {
                 LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(WATCHDOG_INTERVAL_MILLIS));
-                for (Worker worker : WORKERS) {
-                    worker.releaseLocalTasks();
+                synchronized (WATCHDOG_LOCK) {
+                    WORKERS.forEach(Worker::releaseLocalTasks);
                 }
                 if (!READY.isEmpty()) {
                     wake();

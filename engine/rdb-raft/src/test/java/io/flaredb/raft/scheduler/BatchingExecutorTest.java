@@ -16,7 +16,6 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
@@ -24,15 +23,12 @@ import org.junit.jupiter.api.Test;
 class BatchingExecutorTest {
     private static final Duration DEADLINE = Duration.ofSeconds(30);
 
-    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
     void writesAllLogsOfBatchBeforeFirstSync() {
-        int runs = 100;
-        List<String> expected =
-                List.of("write a", "write b", "write c", "sync c", "sync b", "sync a");
-        long matchingRuns =
-                IntStream.range(0, runs).filter(i -> writeThreeLogs().equals(expected)).count();
-        assertThat(matchingRuns).isGreaterThan(runs / 2);
+        synchronized (RaftScheduler.WATCHDOG_LOCK) {
+            assertThat(writeThreeLogs())
+                    .containsExactly("write a", "write b", "write c", "sync c", "sync b", "sync a");
+        }
     }
 
     private static List<String> writeThreeLogs() {
@@ -117,13 +113,13 @@ class BatchingExecutorTest {
         }
     }
 
-    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
     void processesMultiGroupMessageOnOneThread() {
-        int runs = 100;
-        long matchingRuns =
-                IntStream.range(0, runs).filter(i -> threadsOfThreeGroups().size() == 1).count();
-        assertThat(matchingRuns).isGreaterThan(runs / 2);
+        synchronized (RaftScheduler.WATCHDOG_LOCK) {
+            // Without batching, one worker can still take all three groups by chance.
+            assertThat(Stream.generate(BatchingExecutorTest::threadsOfThreeGroups).limit(100))
+                    .allMatch(threads -> threads.size() == 1);
+        }
     }
 
     private static Set<Thread> threadsOfThreeGroups() {
@@ -172,16 +168,12 @@ class BatchingExecutorTest {
         assertThat(inBatch.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
     }
 
-    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
     void runsDeferredTasksAfterGroupsAndBeforeSync() {
-        int runs = 100;
-        List<String> expected = List.of("a", "b", "deferred", "log", "deferred by log", "c");
-        long matchingRuns =
-                IntStream.range(0, runs)
-                        .filter(i -> runWithDeferredTasks().equals(expected))
-                        .count();
-        assertThat(matchingRuns).isGreaterThan(runs / 2);
+        synchronized (RaftScheduler.WATCHDOG_LOCK) {
+            assertThat(runWithDeferredTasks())
+                    .containsExactly("a", "b", "deferred", "log", "deferred by log", "c");
+        }
     }
 
     private static List<String> runWithDeferredTasks() {
@@ -208,10 +200,7 @@ class BatchingExecutorTest {
         return List.copyOf(seen);
     }
 
-    /**
-     * Defers a task or records the failure. A queue that the watchdog has moved runs outside the
-     * batch and cannot defer tasks.
-     */
+    /** Defers a task or records the failure. */
     private static void deferRecording(String label, Queue<String> seen) {
         if (!RaftScheduler.defer(() -> seen.add(label))) {
             seen.add("not " + label);

@@ -85,13 +85,11 @@ class RaftSchedulerTest {
         assertThat(seen).containsExactly("1 last", "2", "2", "2 last");
     }
 
-    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
     void runsDownstreamQueueOnSameWorker() {
-        int runs = 100;
-        long runsOnOtherWorkers =
-                IntStream.range(0, runs).filter(i -> runsOnAnotherWorker()).count();
-        assertThat(runsOnOtherWorkers).isLessThan(runs / 2);
+        synchronized (RaftScheduler.WATCHDOG_LOCK) {
+            assertThat(IntStream.range(0, 20).filter(i -> runsOnAnotherWorker())).isEmpty();
+        }
     }
 
     private boolean runsOnAnotherWorker() {
@@ -109,14 +107,11 @@ class RaftSchedulerTest {
         return taken.get();
     }
 
-    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
     void runsFollowUpBetweenHandlerAndNextQueue() {
-        int runs = 100;
-        List<String> expected = List.of("first", "follow-up", "second");
-        long matchingRuns =
-                IntStream.range(0, runs).filter(i -> runWithFollowUp().equals(expected)).count();
-        assertThat(matchingRuns).isGreaterThan(runs / 2);
+        synchronized (RaftScheduler.WATCHDOG_LOCK) {
+            assertThat(runWithFollowUp()).containsExactly("first", "follow-up", "second");
+        }
     }
 
     private List<String> runWithFollowUp() {
