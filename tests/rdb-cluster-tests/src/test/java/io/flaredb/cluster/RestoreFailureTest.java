@@ -189,11 +189,10 @@ class RestoreFailureTest {
                             () -> hasty.raw().put(key, key),
                             () -> hasty.watches().watch(key, unused -> {}),
                             () -> hasty.snapshot())) {
-                // On a slow machine, a request can time out before it is rejected.
-                await().atMost(Duration.ofSeconds(30))
-                        .untilAsserted(() ->
-                                assertThatThrownBy(request)
-                                        .hasMessageContaining("a backup is being restored"));
+                // A request can time out before it is rejected, but it must never succeed.
+                await().until(
+                                () -> assertThatThrownBy(request).actual().toString(),
+                                failure -> failure.contains("a backup is being restored"));
             }
         }
         db.backups().restore(other);

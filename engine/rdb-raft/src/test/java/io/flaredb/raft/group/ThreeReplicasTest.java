@@ -13,7 +13,6 @@ import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
-import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
@@ -101,12 +100,11 @@ class ThreeReplicasTest {
     @Test
     void busyServersKeepTheirLeaderThroughAPauseButNotItsLease() throws InterruptedException {
         startThree();
-        int lagMillis = 1_000;
         ServerCondition busy = new ServerCondition(new ClusterClock());
         AtomicInteger reports = new AtomicInteger();
         busy.measureLagWith(() -> {
             reports.incrementAndGet();
-            return lagMillis;
+            return 1_000; // earns a grace period of 3 s
         });
         JRaftGroup<Long> leader = cluster.leader();
         cluster.stores.values().forEach(store -> store.host.adaptTo(busy));
@@ -125,7 +123,7 @@ class ThreeReplicasTest {
             if (!isFollowedByAll(leader)) {
                 assertThat(sinceBeforeLastContact.elapsed())
                         .as("the time until the leader was lost")
-                        .isGreaterThan(Duration.ofMillis(RaftTiming.graceMillis(lagMillis)));
+                        .isGreaterThan(Duration.ofSeconds(3));
             }
             CompletableFuture<?> read = leader.readIndex(RaftGroup.Consistency.LEASE);
             await().during(Duration.ofMillis(200))
