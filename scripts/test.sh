@@ -44,7 +44,7 @@ add_module() {
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help)
-            sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"
+            sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' scripts/test.sh
             exit 0
             ;;
         --disturb)
@@ -80,6 +80,8 @@ classes() {
 
 tests=$(classes Test) process_tests=$(classes IT)
 [ -n "$tests$process_tests" ] || usage_error "no test class of ${modules[*]} matches '$only'"
+# Without a test to run, Failsafe would report the result of an earlier build.
+[ -n "$process_tests" ] || options+=(-DskipITs)
 
 . scripts/java.sh
 find_java || exit 3
@@ -149,9 +151,10 @@ run_tests() {
     return $status
 }
 
-# A stopped JVM would not react to any other signal.
+# A stopped JVM would not react to any other signal. After Ctrl-C it may no longer be a descendant,
+# because its parent has exited. It then handles that signal when it resumes.
 # shellcheck disable=SC2046
-trap 'kill -KILL $(descendants $$) 2>/dev/null; exit 130' INT TERM HUP
+trap 'kill -KILL $(descendants $$) 2>/dev/null || true; kill -CONT 0; exit 130' INT TERM HUP
 
 # The compilation needs no disturbance.
 if [ "$disturbance" != none ] && ! (maven . "${build[@]}" package -DskipTests) >"$output/build.log" 2>&1; then
@@ -178,6 +181,7 @@ if [ -n "$failures" ]; then
     printf 'failures in %d run(s) with disturbance %s:\n%s\n' "$run" "$disturbance" "$failures"
     [ $status != 0 ] || status=1
 elif [ $status = 0 ]; then
+    grep -q ': Tests run: ' "$output/1.log" || usage_error "no test ran; tests with a tag need -Pci or -Pfull"
     echo "no failures in $runs run(s) with disturbance $disturbance"
 fi
 exit $status
