@@ -254,7 +254,9 @@ public final class RelaySelector {
                         .filter(relay -> !relay.address().equals(route.relay))
                         .limit(RELAYS_PER_SEARCH)
                         .toList();
-        if (!candidates.isEmpty() && (!needsPermit || tryAcquirePermit())) {
+        if (candidates.isEmpty()) {
+            route.awaitsProbeResults = false; // no later search would decide the route
+        } else if (!needsPermit || tryAcquirePermit()) {
             Search search = new Search(route, candidates);
             route.search = search.ended;
             if (route.failedSearches == 0) {

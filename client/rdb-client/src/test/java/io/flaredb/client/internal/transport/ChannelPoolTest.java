@@ -150,20 +150,9 @@ class ChannelPoolTest {
         HostAndPort server = new HostAndPort("127.0.0.2", 1);
         try (Timer timer = new Timer("test");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
-            RelaySelector routes =
-                    RelaySelector.install(
-                            new RelaySelector.Pools(
-                                    channels, channels, List.of(channels), new Semaphore(1)),
-                            List.of(PRESENT),
-                            /* endpointsOnly= */ false,
-                            () -> 0,
-                            ClientMetrics.NONE,
-                            timer);
-            try (ServerSocket silent =
-                    new ServerSocket(PortAllocator.port(), 50, InetAddress.getLoopbackAddress())) {
-                routes.addRelay(
-                        new HostAndPort("127.0.0.1", silent.getLocalPort()),
-                        CheckRouteResponse.getDefaultInstance());
+            RelaySelector routes;
+            try (ServerSocket silent = silentServer()) {
+                routes = selectorWithRelay(channels, timer, silent);
 
                 assertThat(routes.search(server).get()).isFalse();
 
@@ -171,5 +160,43 @@ class ChannelPoolTest {
             }
             await().until(() -> !routes.search(server).get() && !routes.isUndecided(server));
         }
+    }
+
+    @Test
+    void routeIsDecidedWhenNoRelayRemains() throws Exception {
+        HostAndPort server = new HostAndPort("127.0.0.2", 1);
+        try (Timer timer = new Timer("test");
+                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
+                ServerSocket silent = silentServer()) {
+            RelaySelector routes = selectorWithRelay(channels, timer, silent);
+            assertThat(routes.search(server).get()).isFalse();
+
+            routes.addRelay(
+                    new HostAndPort("127.0.0.1", silent.getLocalPort()),
+                    CheckRouteResponse.newBuilder().setClusterId(2).build()); // another cluster
+
+            await().until(() -> !routes.search(server).get() && !routes.isUndecided(server));
+        }
+    }
+
+    private static ServerSocket silentServer() throws IOException {
+        return new ServerSocket(PortAllocator.port(), 50, InetAddress.getLoopbackAddress());
+    }
+
+    private static RelaySelector selectorWithRelay(
+            ChannelPool channels, Timer timer, ServerSocket relay) {
+        RelaySelector routes =
+                RelaySelector.install(
+                        new RelaySelector.Pools(
+                                channels, channels, List.of(channels), new Semaphore(1)),
+                        List.of(PRESENT),
+                        /* endpointsOnly= */ false,
+                        () -> 1,
+                        ClientMetrics.NONE,
+                        timer);
+        routes.addRelay(
+                new HostAndPort("127.0.0.1", relay.getLocalPort()),
+                CheckRouteResponse.newBuilder().setClusterId(1).build());
+        return routes;
     }
 }
