@@ -54,9 +54,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 abstract class FlareDbContract {
-    /** A timeout that is sufficient even on a loaded machine. */
     private static final Bytes KEY = key("k");
-
     private static final Bytes VALUE = key("v");
     private static final Bytes OTHER = key("w");
 
