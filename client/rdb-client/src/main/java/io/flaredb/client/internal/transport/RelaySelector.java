@@ -8,7 +8,6 @@ import io.flaredb.proto.tunnel.CheckRouteRequest;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.grpc.Channel;
-import io.grpc.Status;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -345,13 +344,12 @@ public final class RelaySelector {
         Futures.started(() -> probePool.probe(route.address, relay, relayChannel))
                 .whenComplete((response, error) -> {
                     boolean responded = error == null && isExpected(response);
+                    long elapsedNanos = System.nanoTime() - startNanos;
                     if (responded) {
-                        route.headStart.recordProbe(System.nanoTime() - startNanos);
+                        route.headStart.recordProbe(elapsedNanos);
                     }
-                    boolean timedOut =
-                            error != null
-                                    && Futures.unwrap(error) instanceof CallFailedException failed
-                                    && failed.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
+                    // The status does not tell, because a tunnel's own timeout may expire first.
+                    boolean timedOut = elapsedNanos >= PROBE_TIMEOUT_NANOS;
                     ProbeResult failure = timedOut ? ProbeResult.TIMED_OUT : ProbeResult.FAILED;
                     after(0, () -> onResult.accept(responded ? ProbeResult.WORKS : failure));
                 });

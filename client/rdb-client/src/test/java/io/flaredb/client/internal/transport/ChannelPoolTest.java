@@ -18,6 +18,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.net.Socket;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -154,6 +155,13 @@ class ChannelPoolTest {
             try (ServerSocket silent = silentServer()) {
                 routes = selectorWithRelay(channels, timer, silent);
 
+                assertThat(routes.search(server).get()).isFalse();
+
+                assertThat(routes.isUndecided(server)).isTrue();
+
+                try (Socket probe = silent.accept()) {
+                    probe.getInputStream().readAllBytes(); // until the probe has timed out
+                }
                 assertThat(routes.search(server).get()).isFalse();
 
                 assertThat(routes.isUndecided(server)).isTrue();
