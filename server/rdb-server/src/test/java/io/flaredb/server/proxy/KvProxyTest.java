@@ -104,6 +104,21 @@ class KvProxyTest {
         assertThat(KvProxy.timeoutFor(Duration.ofSeconds(-1))).isZero();
     }
 
+    @Test
+    void givesUpAtTheTimeoutThatFollowsFromTheDeadlineOfTheCaller() {
+        Put put = new Put();
+        put.remainingTime = Duration.ofMillis(100);
+
+        forward(proxy, put, 1);
+
+        assertThat(put.failure)
+                .succeedsWithin(WAIT)
+                .returns(Code.UNAVAILABLE, RequestFailure::code)
+                .extracting(RequestFailure::message)
+                .asString()
+                .contains("the request had no effect", "gave up after 90 ms");
+    }
+
     private Put put() {
         return put(4_096);
     }
@@ -115,6 +130,11 @@ class KvProxyTest {
     private static Put put(KvProxy proxy, CallerIdentity caller, int valueBytes) {
         Put put = new Put();
         put.caller = caller;
+        forward(proxy, put, valueBytes);
+        return put;
+    }
+
+    private static void forward(KvProxy proxy, Put put, int valueBytes) {
         proxy.forward(
                 KvMethod.RAW_PUT,
                 RawPutRequest.newBuilder()
@@ -124,13 +144,13 @@ class KvProxyTest {
                 put,
                 null,
                 put);
-        return put;
     }
 
     private static final class Put implements RequestContext, Responder<RawPutResponse> {
         final CompletableFuture<RequestFailure> failure = new CompletableFuture<>();
         volatile boolean cancelled;
         volatile CallerIdentity caller = CallerIdentity.ANONYMOUS;
+        volatile Duration remainingTime = Duration.ofHours(1);
 
         @Override
         public CallerIdentity caller() {
@@ -144,7 +164,7 @@ class KvProxyTest {
 
         @Override
         public Duration remainingTime() {
-            return Duration.ofHours(1);
+            return remainingTime;
         }
 
         @Override
