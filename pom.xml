@@ -111,6 +111,8 @@
     <flaredb.it.excludedTags>ci,full</flaredb.it.excludedTags>
     <flaredb.test.parameters>
       flaredb.module = ${project.artifactId}
+      # No record of earlier failures: the seed alone determines a property's examples.
+      jqwik.database =
       junit.jupiter.execution.parallel.enabled = true
       junit.jupiter.execution.parallel.mode.default = same_thread
       junit.jupiter.execution.parallel.mode.classes.default = concurrent

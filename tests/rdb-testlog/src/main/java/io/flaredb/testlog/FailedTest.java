@@ -20,7 +20,7 @@ import org.junit.platform.launcher.TestPlan;
  * @param module the Maven artifact that contains the test
  * @param tags the tags of the test, or of the tests in the class
  * @param log the output of the class, or null if it went to the console
- * @param seed the last seed in the log, or null if it has none
+ * @param seed the seed that the test used, or null if it has none
  */
 record FailedTest(
         String name, String module, Set<String> tags, @Nullable Path log, @Nullable String seed) {
@@ -76,7 +76,7 @@ record FailedTest(
                 .filter(tags::contains)
                 .findFirst()
                 .ifPresent(tier -> command.append(" -P" + tier));
-        // Other seeds are fixed, or belong to jqwik, which replays a failure by itself.
+        // Other seeds are fixed.
         if (Long.toString(TestSeed.VALUE).equals(seed)) {
             command.append(" -D" + TestSeed.PROPERTY + "=" + seed);
         }

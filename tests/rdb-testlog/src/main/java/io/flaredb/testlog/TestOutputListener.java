@@ -16,6 +16,7 @@ import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Timer;
 import java.util.TimerTask;
 import java.util.concurrent.ConcurrentHashMap;
@@ -24,6 +25,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.support.descriptor.ClassSource;
@@ -118,10 +120,14 @@ public final class TestOutputListener implements TestExecutionListener {
         ClassLog log = logOf(test);
         if (result.getStatus() == TestExecutionResult.Status.FAILED) {
             failures.incrementAndGet();
+            String seed =
+                    logsOf(test)
+                            .map(ClassLog::lastSeed)
+                            .filter(Objects::nonNull)
+                            .findFirst()
+                            .orElse(null);
             FailedTest failure =
-                    log == null
-                            ? FailedTest.of(requireNonNull(plan), test, null, null)
-                            : FailedTest.of(requireNonNull(plan), test, log.file, log.lastSeed());
+                    FailedTest.of(requireNonNull(plan), test, log == null ? null : log.file, seed);
             failed.putIfAbsent(failure.name(), failure);
             if (log != null) {
                 result.getThrowable().map(Throwable::toString).ifPresent(log.out::println);
@@ -155,10 +161,14 @@ public final class TestOutputListener implements TestExecutionListener {
 
     /** Returns the log of the innermost class that contains the test. */
     private @Nullable ClassLog logOf(TestIdentifier test) {
+        return logsOf(test).findFirst().orElse(null);
+    }
+
+    /** Returns the logs of the classes that contain the test, innermost first. */
+    private Stream<ClassLog> logsOf(TestIdentifier test) {
         return running.values().stream()
                 .filter(log -> test.getUniqueId().startsWith(log.id))
-                .max(Comparator.comparingInt(log -> log.id.length()))
-                .orElse(null);
+                .sorted(Comparator.comparingInt(log -> -log.id.length()));
     }
 
     private final class Router extends OutputStream {

@@ -41,7 +41,7 @@ import org.rocksdb.RocksDBException;
 /**
  * Random batches, abandoned batches, reopens and compactions, against {@link ModelStore}.
  *
- * <p>The seed is printed; {@code @Property(seed = "...")} replays it.
+ * <p>The seed is printed; {@code -Dflaredb.seed=...} replays it.
  */
 @SuppressWarnings("NullAway.Init") // set before each try
 class ModelTest {

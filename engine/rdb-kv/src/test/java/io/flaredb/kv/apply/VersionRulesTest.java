@@ -29,7 +29,7 @@ import net.jqwik.api.Tuple;
  * key's versions strictly increase, a retry returns the original result, and replicas that applied
  * the same log have the same data.
  *
- * <p>The seed is printed; {@code @Property(seed = "...")} replays it.
+ * <p>The seed is printed; {@code -Dflaredb.seed=...} replays it.
  */
 class VersionRulesTest {
     private static final int SESSIONS = 4;
