@@ -30,9 +30,14 @@ public final class CommitIndexRestorer {
     public static void restore(Node node, long index) {
         BallotBox ballots = (BallotBox) BALLOT_BOX.get((NodeImpl) node);
         long assumed = ballots.getLastCommittedIndex();
+        long applied;
+        try {
+            applied = node.getLastAppliedLogIndex();
+        } catch (IllegalStateException failed) {
+            return; // the state machine reports the cause
+        }
         // The exchange fails if the node has meanwhile won an election and committed an entry.
-        if (!node.isLeader()
-                && COMMIT_INDEX.compareAndSet(ballots, assumed, node.getLastAppliedLogIndex())) {
+        if (!node.isLeader() && COMMIT_INDEX.compareAndSet(ballots, assumed, applied)) {
             var unused = ballots.setLastCommittedIndex(index);
         }
     }

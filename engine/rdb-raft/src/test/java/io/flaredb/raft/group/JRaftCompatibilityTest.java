@@ -1,10 +1,13 @@
 package io.flaredb.raft.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
+import io.flaredb.raft.jraft.CommitIndexRestorer;
 import io.flaredb.raft.jraft.JRaftTimerFactory;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.jraft.disruptor.EventHandler;
@@ -17,6 +20,7 @@ import io.flaredb.shaded.jraft.JRaftUtils;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.shaded.jraft.Status;
+import io.flaredb.shaded.jraft.core.State;
 import io.flaredb.shaded.jraft.entity.Task;
 import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotExecutorImpl;
@@ -204,6 +208,19 @@ class JRaftCompatibilityTest {
             store.start(TestCluster.REGION, 1, RaftConfiguration.UNKNOWN);
 
             cluster.awaitValue(1, "key", "committed");
+        }
+    }
+
+    /** An only voter replays its log, and can fail, before its start has finished. */
+    @Test
+    void restoringTheCommitIndexOfAFailedNodeDoesNotHideItsFailure() {
+        try (TestCluster cluster = new TestCluster(directory, 1_000_000)) {
+            cluster.open(1).start(TestCluster.REGION, 1, TestCluster.members(1));
+            Node node = onlyNode(cluster);
+            var unused = cluster.leader().propose(PutStateMachine.put("fail", "injected failure"));
+            await().until(() -> node.getNodeState() == State.STATE_ERROR);
+
+            assertThatNoException().isThrownBy(() -> CommitIndexRestorer.restore(node, 1));
         }
     }
 
