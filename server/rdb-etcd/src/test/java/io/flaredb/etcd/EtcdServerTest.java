@@ -354,7 +354,7 @@ class EtcdServerTest {
         Bytes prefix = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME).prefix();
         var clock = space.cluster().store().node().regionOf(prefix).clock();
 
-        clock.resetTo(clock.nowMillis() + Duration.ofSeconds(600).toMillis());
+        clock.resetTo(clock.nowMillis() + Duration.ofMinutes(10).toMillis());
 
         await().atMost(Duration.ofMinutes(1))
                 .until(() -> space.kv().range(get("leased").build()).getCount() == 0);
