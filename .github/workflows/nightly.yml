@@ -9,6 +9,24 @@ permissions:
   contents: read
 
 jobs:
+  mutations:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    container:
+      image: debian:13 # see ci.yml
+      options: --init --shm-size 4g
+    steps:
+      - name: Install the build tools
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update -q
+          apt-get install -y -q --no-install-recommends ca-certificates git maven openjdk-25-jdk-headless
+      - uses: actions/checkout@v5
+      - name: Check that the simulation finds every known bug
+        run: |
+          git config --global --add safe.directory "$PWD"
+          scripts/mutate.sh --seed "${GITHUB_RUN_ID}000" --minutes 30
   disturbed:
     strategy:
       fail-fast: false

@@ -4,50 +4,87 @@ import com.google.common.base.Stopwatch;
 import io.flaredb.it.simulation.world.World;
 import java.util.logging.LogManager;
 
-/** The program behind {@code scripts/simulate.sh}, which validates the arguments. */
+/**
+ * The program behind {@code scripts/simulate.sh} and {@code scripts/mutate.sh}, which validate the
+ * arguments.
+ */
 public final class Simulate {
     private Simulate() {}
 
     /**
-     * Replays the seed {@code args[0]}, or runs the seeds from there on for {@code args[1]}
-     * seconds.
+     * Executes {@code replay SEED}, {@code run FIRST_SEED SECONDS}, or {@code find FIRST_SEED
+     * SECONDS}, which ends at the first violation.
      */
     public static void main(String[] args) {
         System.setProperty("slf4j.provider", "org.slf4j.jul.JULServiceProvider"); // see FailureLog
         System.setProperty("slf4j.internal.verbosity", "WARN");
         LogManager.getLogManager().reset(); // removes the console handler
 
-        long first = Long.parseLong(args[0]);
-        boolean isReplay = args.length == 1;
-        long seconds = isReplay ? 0 : Long.parseLong(args[1]);
+        long seed = Long.parseLong(args[1]);
+        boolean passed =
+                switch (args[0]) {
+                    case "replay" -> replay(seed);
+                    case "run" -> run(seed, Long.parseLong(args[2]));
+                    case "find" -> find(seed, Long.parseLong(args[2]));
+                    default -> throw new IllegalArgumentException("unknown command " + args[0]);
+                };
+        System.exit(passed ? 0 : 1);
+    }
+
+    private static boolean replay(long seed) {
+        World run = SimulationRun.execute(seed);
+        Coverage coverage = new Coverage();
+        coverage.add(run);
+        System.out.println(String.join("\n", run.trace()));
+        printCoverage(coverage, seed, seed, run.violation() == null ? 0 : 1);
+        return run.violation() == null;
+    }
+
+    private static boolean run(long first, long seconds) {
         Stopwatch elapsed = Stopwatch.createStarted();
         Coverage coverage = new Coverage();
         long seed = first;
         int violations = 0;
-        do {
+        for (; elapsed.elapsed().toSeconds() < seconds; seed++) {
             World run = SimulationRun.execute(seed);
             coverage.add(run);
-            String violation = run.violation();
-            if (isReplay) {
-                System.out.println(String.join("\n", run.trace()));
-            } else if (violation != null) {
-                System.out.printf(
-                        "seed %d failed after %d s: %s%n",
-                        seed,
-                        elapsed.elapsed().toSeconds(),
-                        violation.lines().findFirst().orElseThrow());
-            }
-            violations += violation == null ? 0 : 1;
-            seed++;
-        } while (elapsed.elapsed().toSeconds() < seconds);
-
-        System.out.printf(
-                "%nReached states:%n%s%n%nseeds=%d..%d %s violations=%d%n",
-                coverage, first, seed - 1, coverage.summary(), violations);
-        boolean isIdle = !isReplay && !coverage.missing().isEmpty();
-        if (isIdle) {
+            violations += reportViolation(run, first, seed, elapsed) ? 1 : 0;
+        }
+        printCoverage(coverage, first, seed - 1, violations);
+        if (!coverage.missing().isEmpty()) {
             System.out.println("never reached: " + coverage.missing());
         }
-        System.exit(violations > 0 || isIdle ? 1 : 0);
+        return violations == 0 && coverage.missing().isEmpty();
+    }
+
+    private static boolean find(long first, long seconds) {
+        Stopwatch elapsed = Stopwatch.createStarted();
+        long seed = first;
+        for (; elapsed.elapsed().toSeconds() < seconds; seed++) {
+            if (reportViolation(SimulationRun.execute(seed), first, seed, elapsed)) {
+                return false;
+            }
+        }
+        System.out.printf("no violation in %d seeds from %d on%n", seed - first, first);
+        return true;
+    }
+
+    private static boolean reportViolation(World run, long first, long seed, Stopwatch elapsed) {
+        String violation = run.violation();
+        if (violation != null) {
+            System.out.printf(
+                    "seed %d failed after %d s and %d seeds: %s%n",
+                    seed,
+                    elapsed.elapsed().toSeconds(),
+                    seed - first + 1,
+                    violation.lines().findFirst().orElseThrow());
+        }
+        return violation != null;
+    }
+
+    private static void printCoverage(Coverage coverage, long first, long last, int violations) {
+        System.out.printf(
+                "%nReached states:%n%s%n%nseeds=%d..%d %s violations=%d%n",
+                coverage, first, last, coverage.summary(), violations);
     }
 }

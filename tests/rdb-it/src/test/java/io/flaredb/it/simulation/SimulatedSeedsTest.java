@@ -45,6 +45,7 @@ class SimulatedSeedsTest {
                                 "-cp",
                                 System.getProperty("java.class.path"),
                                 Simulate.class.getName(),
+                                "replay",
                                 "1")
                         .redirectOutput(output.toFile())
                         .redirectError(ProcessBuilder.Redirect.DISCARD)

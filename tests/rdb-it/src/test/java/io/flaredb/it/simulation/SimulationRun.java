@@ -14,6 +14,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
@@ -22,6 +23,10 @@ import java.util.stream.Stream;
 final class SimulationRun {
     private static final int FAULT_SECONDS = 60;
     private static final int RECOVERY_SECONDS = 300;
+
+    /** A seed runs one or a few of these. */
+    private static final List<Function<SimulatedCluster, SimulatedWorkload>> WORKLOADS =
+            List.of(SimulatedTransactions::new, SimulatedRegisters::new, SimulatedExpiry::new);
 
     private SimulationRun() {}
 
@@ -70,10 +75,7 @@ final class SimulationRun {
     private static void run(SimulatedCluster cluster, FaultInjector faults) {
         World world = cluster.world;
         List<SimulatedWorkload> workloads =
-                List.of(
-                        new SimulatedTransactions(cluster),
-                        new SimulatedRegisters(cluster),
-                        new SimulatedExpiry(cluster));
+                world.pickSome(WORKLOADS).stream().map(each -> each.apply(cluster)).toList();
         SimulatedOperator operator = new SimulatedOperator(cluster);
         world.run(SECOND); // the stores register in the order of their IDs
         // Some seeds leave the regions idle, so that no client write hides a missing event.

@@ -14,6 +14,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -89,6 +90,21 @@ public final class World {
 
     public <T> T pick(List<T> items) {
         return items.get(random.nextInt(items.size()));
+    }
+
+    /** Returns one or more items, usually few, in random order. */
+    public <T> List<T> pickSome(List<T> items) {
+        List<T> shuffled = new ArrayList<>(items);
+        Collections.shuffle(shuffled, random);
+        return shuffled.subList(0, (int) between(1, items.size() + 1L));
+    }
+
+    /**
+     * Returns the value of a limit. In half of the calls it is tiny, so that the code beyond the
+     * limit runs constantly.
+     */
+    public long limit(long minTiny, long maxTiny, long normal) {
+        return chance(0.5) ? between(minTiny, maxTiny + 1) : normal;
     }
 
     /** Returns a number between the bounds. Every order of magnitude is equally likely. */
