@@ -209,16 +209,12 @@ class ArchitectureTest {
 
                         // Watches and forwarding.
                         "RangeIndex",
-                        "StreamScheduler",
-                        "WatchDispatcher",
-                        "WatchLoop",
                         "KvProxy",
                         "WatchProxy",
                         // Admission, sampling and the timeouts of single requests.
                         "AdmissionControl",
                         "ExtensionOperations",
                         "LatencySampler",
-                        "LeaseMonitor",
                         "ReservationHandler",
                         "StoreCompactor");
     }

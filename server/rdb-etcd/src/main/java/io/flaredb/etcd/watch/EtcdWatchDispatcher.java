@@ -43,7 +43,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     private final KeySpaceClient keySpace;
     private final WatchResources resources;
     private final EtcdWatchLimits limits;
-    private final WatchLoop loop = new WatchLoop(this::runRound);
+    private final WatchLoop loop;
     private final HistoryClient history;
     private final HistoryFeed feed;
     private final StreamScheduler<EtcdWatchStream> scheduler;
@@ -66,6 +66,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.keySpace = keySpace;
         this.resources = resources;
         this.limits = limits;
+        this.loop = new WatchLoop(resources.scheduler(), this::runRound);
         this.scheduler = new StreamScheduler<>(resources);
         this.catchUp = new CatchUpReader<>(resources, this::load);
         this.largeRevisions =

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.watch;
 
+import io.flaredb.rpc.time.TaskScheduler;
 import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.flaredb.etcd.EtcdRequests.delete;
 import static io.flaredb.etcd.EtcdRequests.put;
@@ -605,7 +606,8 @@ class EtcdWatchTest {
                                         meters.counter("events"),
                                         meters.counter("resyncs"),
                                         meters.counter("resets"),
-                                        meters.counter("reads"))),
+                                        meters.counter("reads")),
+                                TaskScheduler.SYSTEM),
                         limits));
         return dispatchers.getLast();
     }

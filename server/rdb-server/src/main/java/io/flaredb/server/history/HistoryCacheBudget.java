@@ -1,7 +1,7 @@
 package io.flaredb.server.history;
 
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -11,7 +11,7 @@ import java.util.concurrent.atomic.AtomicLong;
 final class HistoryCacheBudget {
     private final long maxBytes;
     private final AtomicLong usedBytes = new AtomicLong();
-    private final Set<HistoryCache> caches = ConcurrentHashMap.newKeySet();
+    private final Set<HistoryCache> caches = new CopyOnWriteArraySet<>();
 
     /** Creates a budget. The newest batch of changes may exceed it until the next one arrives. */
     HistoryCacheBudget(long maxBytes) {

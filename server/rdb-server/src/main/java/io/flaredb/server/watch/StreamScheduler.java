@@ -75,7 +75,7 @@ public final class StreamScheduler<S> {
         budget.reserve(sizeBytes);
         sending.merge(
                 stream,
-                new Unsent(sizeBytes, System.nanoTime()),
+                new Unsent(sizeBytes, resources.scheduler().nanoTime()),
                 (earlier, unused) -> new Unsent(earlier.sizeBytes + sizeBytes, earlier.sinceNanos));
     }
 
@@ -98,7 +98,7 @@ public final class StreamScheduler<S> {
      * @param reset must {@link #remove} the stream
      */
     public void resetStalled(Consumer<S> reset) {
-        long now = System.nanoTime();
+        long now = resources.scheduler().nanoTime();
         while (budget.isShort()
                 && !sending.isEmpty()
                 && now - sending.firstEntry().getValue().sinceNanos

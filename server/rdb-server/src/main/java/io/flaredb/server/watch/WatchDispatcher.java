@@ -1,5 +1,9 @@
 package io.flaredb.server.watch;
 
+import java.util.concurrent.CountDownLatch;
+import com.google.common.util.concurrent.Uninterruptibles;
+import java.util.LinkedHashMap;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.WatchPosition;
@@ -14,7 +18,6 @@ import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -65,10 +68,11 @@ final class WatchDispatcher {
     private final WatchMetrics metrics;
     private final ResponseMemoryBudget budget;
     private final StreamScheduler<Stream> scheduler;
-    private final WatchLoop loop = new WatchLoop(this::runRound);
-    private final CompletableFuture<Void> drained = new CompletableFuture<>();
+    private final TaskScheduler clock;
+    private final WatchLoop loop;
+    private final CountDownLatch drained = new CountDownLatch(1);
 
-    private final Map<LeaderTenure, RegionWatchers> regions = new HashMap<>();
+    private final Map<LeaderTenure, RegionWatchers> regions = new LinkedHashMap<>();
     private final SequencedSet<Stream> streams = new LinkedHashSet<>();
 
     private final SequencedSet<Stream> waitingForScan = new LinkedHashSet<>();
@@ -76,12 +80,15 @@ final class WatchDispatcher {
 
     private int scans;
 
-    private long lastTickNanos = System.nanoTime();
+    private long lastTickNanos;
 
     private boolean closing;
 
     WatchDispatcher(WatchPageReader pages, WatchResources resources) {
         this.pages = pages;
+        this.clock = resources.scheduler();
+        this.loop = new WatchLoop(clock, this::runRound);
+        this.lastTickNanos = clock.nanoTime();
         this.admission = resources.admission();
         this.limits = resources.limits();
         this.metrics = resources.metrics();
@@ -111,7 +118,7 @@ final class WatchDispatcher {
 
     private long runRound() {
         long tickNanos = Math.min(MAX_TICK_NANOS, limits.progressInterval().toNanos() / 4);
-        if (System.nanoTime() - lastTickNanos >= tickNanos) {
+        if (clock.nanoTime() - lastTickNanos >= tickNanos) {
             tick();
         }
         for (int i = 0; i < StreamScheduler.STREAMS_PER_ROUND; i++) {
@@ -120,7 +127,7 @@ final class WatchDispatcher {
                 catchUp.startNext();
                 regions.values().forEach(RegionWatchers::clearEncoded);
                 if (closing && streams.isEmpty()) {
-                    drained.complete(null);
+                    drained.countDown();
                 }
                 return streams.isEmpty() ? Long.MAX_VALUE : tickNanos;
             }
@@ -186,7 +193,7 @@ final class WatchDispatcher {
     }
 
     private void tick() {
-        long now = System.nanoTime();
+        long now = clock.nanoTime();
         long elapsedNanos = now - lastTickNanos;
         lastTickNanos = now;
         for (RegionWatchers region : regions.values()) {
@@ -238,7 +245,7 @@ final class WatchDispatcher {
      * other thread.
      */
     void close() {
-        if (loop.isStarted() && !drained.isDone()) {
+        if (loop.isStarted() && drained.getCount() > 0) {
             loop.execute(() -> {
                 closing = true;
                 regions.values().forEach(RegionWatchers::dispatch);
@@ -256,9 +263,7 @@ final class WatchDispatcher {
     }
 
     private void awaitDrained() {
-        drained.copy()
-                .completeOnTimeout(null, SHUTDOWN_GRACE.toNanos(), TimeUnit.NANOSECONDS)
-                .join();
+        var unused = Uninterruptibles.awaitUninterruptibly(drained, SHUTDOWN_GRACE);
     }
 
     /** The flow control and the life cycle of one watch. */
@@ -275,7 +280,7 @@ final class WatchDispatcher {
         /** Ends the stream without further events. */
         private @Nullable Throwable failure;
 
-        private long lastSentNanos = System.nanoTime();
+        private long lastSentNanos = clock.nanoTime();
 
         private long pageBytes;
         private boolean confirmed;
@@ -411,7 +416,7 @@ final class WatchDispatcher {
         private void send(WatchRegionResponse response) {
             confirmed = true;
             progressDue = false;
-            lastSentNanos = System.nanoTime();
+            lastSentNanos = clock.nanoTime();
             scheduler.onSending(this, response.getSerializedSize());
             metrics.events().increment(response.getEventsCount());
             sink.send(response);

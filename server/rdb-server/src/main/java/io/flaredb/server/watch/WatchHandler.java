@@ -76,7 +76,8 @@ public final class WatchHandler implements AutoCloseable {
                         admission,
                         limits,
                         new ResponseMemoryBudget(limits.maxUnsentBytes()),
-                        WatchMetrics.register(metrics));
+                        WatchMetrics.register(metrics),
+                        environment.scheduler());
         this.dispatcher =
                 new WatchDispatcher(new WatchPageReader(engine, readPool, onCorruption), resources);
         metrics.gauge(

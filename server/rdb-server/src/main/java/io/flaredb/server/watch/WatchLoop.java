@@ -1,11 +1,15 @@
 package io.flaredb.server.watch;
 
+import io.flaredb.rpc.time.CoalescingTrigger;
+import java.util.concurrent.ScheduledExecutorService;
+import io.grpc.netty.shaded.io.netty.util.concurrent.ScheduledFuture;
+import io.flaredb.rpc.time.TaskScheduler;
+import java.util.concurrent.TimeUnit;
 import com.google.common.util.concurrent.Uninterruptibles;
 import java.time.Duration;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -21,9 +25,11 @@ public final class WatchLoop implements Executor {
     private static final int TASKS_PER_ROUND = 1_024;
 
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+    private final ScheduledExecutorService thread;
     private final LongSupplier round;
-    private volatile @Nullable Thread thread; // written under the lock
-    private volatile boolean closed; // written under the lock
+    private final Runnable wake = new CoalescingTrigger(this::submit, this::run);
+    private @Nullable ScheduledFuture<?> timer; // confined to the thread
+    private volatile boolean started;
 
     /**
      * Creates a loop without a thread.
@@ -31,58 +37,62 @@ public final class WatchLoop implements Executor {
      * @param round runs after each batch of tasks, and returns the nanoseconds until it must run
      *     again
      */
-    public WatchLoop(LongSupplier round) {
+    public WatchLoop(TaskScheduler scheduler, LongSupplier round) {
+        this.thread = scheduler.newSerialExecutor("watch-dispatcher");
         this.round = round;
     }
 
     /** Queues a task. It is dropped if the loop has been closed. */
     @Override
     public void execute(Runnable task) {
-        if (!closed) {
+        if (!thread.isShutdown()) {
+            started = true;
             tasks.add(task);
-            Thread running = thread;
-            LockSupport.unpark(running == null ? start() : running);
+            wake.run();
         }
     }
 
     boolean isStarted() {
-        return thread != null;
+        return started;
     }
 
-    private synchronized @Nullable Thread start() {
-        if (thread == null && !closed) {
-            thread = Thread.ofPlatform().daemon().name("watch-dispatcher").start(this::run);
+    private synchronized void submit(Runnable task) {
+        if (!thread.isShutdown()) {
+            thread.execute(task);
         }
-        return thread;
     }
 
     private void run() {
-        while (!closed) {
-            try {
-                Runnable task;
-                for (int i = 0; i < TASKS_PER_ROUND && (task = tasks.poll()) != null; i++) {
-                    task.run();
-                }
-                long idleNanos = round.getAsLong();
-                // A task that waited for a lock may have consumed the permit of close().
-                if (tasks.isEmpty() && !closed) {
-                    LockSupport.parkNanos(idleNanos);
-                }
-            } catch (RuntimeException | Error e) {
-                log.error("dispatching watch events failed", e);
+        long idleNanos = 0;
+        try {
+            Runnable task;
+            for (int i = 0; i < TASKS_PER_ROUND && (task = tasks.poll()) != null; i++) {
+                task.run();
             }
+            idleNanos = round.getAsLong();
+        } catch (RuntimeException | Error e) {
+            log.error("dispatching watch events failed", e);
+        }
+        if (idleNanos <= 0 || !tasks.isEmpty()) {
+            wake.run();
+        } else if (idleNanos != Long.MAX_VALUE) {
+            wakeWithin(idleNanos);
+        }
+    }
+
+    /** Keeps an earlier timer, so that a busy loop does not replace its timer in every round. */
+    private synchronized void wakeWithin(long nanos) {
+        long remainingNanos = timer == null ? 0 : timer.getDelay(TimeUnit.NANOSECONDS);
+        if (!thread.isShutdown() && (remainingNanos <= 0 || remainingNanos > nanos)) {
+            timer = thread.schedule(wake, nanos, TimeUnit.NANOSECONDS);
         }
     }
 
     /** Stops the thread and waits up to {@code timeout} for it. */
     public void close(Duration timeout) {
         synchronized (this) {
-            closed = true;
+            thread.shutdownNow();
         }
-        Thread running = thread;
-        if (running != null) {
-            LockSupport.unpark(running);
-            Uninterruptibles.joinUninterruptibly(running, timeout);
-        }
+        Uninterruptibles.awaitTerminationUninterruptibly(thread, timeout);
     }
 }

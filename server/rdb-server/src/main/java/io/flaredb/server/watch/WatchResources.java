@@ -1,10 +1,12 @@
 package io.flaredb.server.watch;
 
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 
-/** The limits and counters that all watches of a store share. Thread-safe. */
+/** The limits, counters and threads that all watches of a store share. Thread-safe. */
 public record WatchResources(
         WatchAdmission admission,
         WatchLimits limits,
         ResponseMemoryBudget budget,
-        WatchMetrics metrics) {}
+        WatchMetrics metrics,
+        TaskScheduler scheduler) {}
