@@ -215,6 +215,7 @@ class ArchitectureTest {
                         "AdmissionControl",
                         "ExtensionOperations",
                         "LatencySampler",
+                        "LeaseMonitor",
                         "ReservationHandler",
                         "StoreCompactor");
     }

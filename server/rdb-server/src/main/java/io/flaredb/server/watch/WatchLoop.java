@@ -2,7 +2,7 @@ package io.flaredb.server.watch;
 
 import io.flaredb.rpc.time.CoalescingTrigger;
 import java.util.concurrent.ScheduledExecutorService;
-import io.grpc.netty.shaded.io.netty.util.concurrent.ScheduledFuture;
+import java.util.concurrent.ScheduledFuture;
 import io.flaredb.rpc.time.TaskScheduler;
 import java.util.concurrent.TimeUnit;
 import com.google.common.util.concurrent.Uninterruptibles;
