@@ -13,7 +13,7 @@ import io.flaredb.storage.raftlog.RaftLog;
 import org.jspecify.annotations.Nullable;
 
 /** Reads a replica's state from the storage engine, so that no JRaft lock is needed. */
-record StoredReplica(
+public record StoredReplica(
         RegionId region,
         RaftPeer self,
         RaftLog log,
@@ -47,7 +47,7 @@ record StoredReplica(
      * were about to be replaced. An entry of the committed one's term proves that the logs match up
      * to it (Raft paper, section 5.3).
      */
-    long commitIndex() {
+    public long commitIndex() {
         CommitPosition saved = log.readCommitPosition();
         long index = Math.min(saved.index(), log.lastIndex());
         return termAt(index) == saved.term() ? index : saved.storedIndex();

@@ -33,23 +33,23 @@ public final class LeaseVoteGuard {
     }
 
     /** Records a message from the group's leader. Must be called before the response is sent. */
-    void recordLeaderContact(String group) {
+    public void recordLeaderContact(String group) {
         lastContactNanos.put(group, nanoClock.getAsLong());
     }
 
     /** Records a TimeoutNow request from the leader of the given term. */
-    void recordTransfer(String group, long term) {
+    public void recordTransfer(String group, long term) {
         transferTerms.put(group, term + 1);
     }
 
     /** Discards the state of a group whose replica has stopped. */
-    void remove(String group) {
+    public void remove(String group) {
         lastContactNanos.remove(group);
         transferTerms.remove(group);
     }
 
     /** Returns whether the election for the term is part of a leadership transfer to this store. */
-    boolean isTransferElection(String group, long term) {
+    public boolean isTransferElection(String group, long term) {
         Long transferTerm = transferTerms.get(group);
         return transferTerm != null && transferTerm == term;
     }
@@ -58,7 +58,7 @@ public final class LeaseVoteGuard {
      * Returns whether a leader was in contact within the election timeout. The store's start counts
      * as contact, because the previous process may have responded to a leader.
      */
-    boolean hasActiveLeader(String group) {
+    public boolean hasActiveLeader(String group) {
         return nanoClock.getAsLong() - lastContactNanos.getOrDefault(group, startNanos)
                 < timeoutNanos;
     }

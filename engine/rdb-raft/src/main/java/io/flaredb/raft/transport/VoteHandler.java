@@ -25,10 +25,10 @@ import java.util.concurrent.Executor;
  * therefore requires only the joint entry that began its removal. This is safe because a candidate
  * with that entry also needs a majority of the new voters, and so did every later commit.
  */
-final class VoteHandler extends RequestVoteRequestProcessor {
+public final class VoteHandler extends RequestVoteRequestProcessor {
     private final LocalReplica replica;
 
-    VoteHandler(Executor executor, LocalReplica replica) {
+    public VoteHandler(Executor executor, LocalReplica replica) {
         super(executor);
         this.replica = replica;
     }

@@ -22,11 +22,11 @@ final class DurableLog {
         this.stored = stored;
         this.snapshot = new RaftRecord(0, 0, new Voters(initialVoters, List.of()));
         for (long index = stored.firstIndex(); index <= stored.lastIndex(); index++) {
-            entries.add(RaftRecord.decode(Objects.requireNonNull(stored.read(index))));
+            entries.add(RaftRecord.decodeEntry(Objects.requireNonNull(stored.read(index))));
         }
         byte[] header = stored.snapshot();
         if (header != null) {
-            snapshot = RaftRecord.decode(header, new byte[0]);
+            snapshot = RaftRecord.decodeSnapshot(header);
         }
     }
 
@@ -95,14 +95,14 @@ final class DurableLog {
         stored.append(
                 first,
                 added.stream()
-                        .map(each -> new RaftLog.Entry(each.encode(), each.isConfiguration()))
+                        .map(each -> new RaftLog.Entry(each.encodeEntry(), each.isConfiguration()))
                         .toList());
         entries.addAll(added);
     }
 
     /** Saves a local snapshot, and keeps the entries since the previous one. */
     void compact(RaftRecord next) {
-        stored.saveSnapshot(next.encodeHeader());
+        stored.saveSnapshot(next.encodeSnapshot());
         entries.removeIf(entry -> entry.index() <= snapshot.index());
         stored.truncatePrefix(snapshot.index() + 1);
         snapshot = next;

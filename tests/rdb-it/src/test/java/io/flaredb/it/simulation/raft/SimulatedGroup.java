@@ -3,6 +3,7 @@ package io.flaredb.it.simulation.raft;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.SimulatedThread;
 import io.flaredb.net.flow.Futures;
@@ -18,10 +19,8 @@ import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.storage.RegionId;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -34,20 +33,12 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     static final long ELECTION_NANOS = SECOND;
     private static final long TICK_NANOS = 200 * MILLISECOND;
 
-    /** A vote request, and the votes that it has received. */
-    private record Ballot(
-            RaftPeer candidate,
-            long term,
-            boolean isPreVote,
-            long lastTerm,
-            long lastIndex,
-            Set<RaftPeer> granted) {}
-
     final SimulatedHost host;
     final SimulatedProcess process;
     final DurableLog log;
     final Applier<R> applier;
     final SnapshotTransfer snapshots;
+    final Elections elections;
     @Nullable SimulatedLeader leadership;
     long commitIndex;
 
@@ -56,8 +47,6 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     private final SimulatedThread appendThread;
     private boolean running;
     private @Nullable RaftPeer leader;
-    private @Nullable Ballot ballot;
-    private long electionNanos;
     private long disconnectedUntilNanos;
 
     SimulatedGroup(
@@ -70,7 +59,9 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         this.process = host.process;
         this.region = region;
         this.self = self;
-        this.log = new DurableLog(host.engine.replicas().log(region), initial.voters());
+        var stored = new StoredReplica(region, self, host.engine.replicas().log(region), host.engine, machine, !initial.voters().isEmpty());
+        this.log = new DurableLog(stored.log(), initial.voters());
+        this.elections = new Elections(this, stored);
         this.applier = new Applier<>(this, machine);
         this.snapshots = new SnapshotTransfer(this);
         this.appendThread = process.newSerialExecutor("append");
@@ -84,7 +75,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                     .fail("peer " + self + " of region " + region + " has lost committed entries");
         }
         loadSnapshot();
-        postponeElection();
+        elections.postpone();
         tick();
     }
 
@@ -116,13 +107,20 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         disconnectedUntilNanos = process.nanoTime() + nanos;
     }
 
-    boolean isConnected() {
-        return running && process.nanoTime() >= disconnectedUntilNanos;
+    /** Returns whether this replica is running and receives Raft messages. */
+    public boolean isConnected() {
+        return running && process.isAlive() && process.nanoTime() >= disconnectedUntilNanos;
+    }
+
+    /** Returns the voters of the latest configuration in the log: two sets if it is joint. */
+    public List<List<RaftPeer>> voterSets() {
+        Voters voters = log.voters();
+        return voters.isJoint() ? List.of(voters.current(), voters.previous()) : List.of(voters.current());
     }
 
     /** Starts an election although the leader may be healthy. */
     public void forceElection() {
-        onTimeoutNow(log.term());
+        elections.onTransfer(log.term());
     }
 
     void trace(String text) {
@@ -140,114 +138,35 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         process.after(TICK_NANOS, this::tick);
         if (leadership != null) {
             leadership.tick();
-        } else if (process.nanoTime() >= electionNanos) {
-            campaign(/* isPreVote= */ true);
+        } else {
+            elections.campaignIfDue();
         }
     }
 
-    private void postponeElection() {
-        electionNanos =
-                process.nanoTime() + ELECTION_NANOS + process.random().nextLong(ELECTION_NANOS / 2);
+    boolean knowsLeader() {
+        return leader != null;
     }
 
-    void onTimeoutNow(long term) {
-        if (running && term == log.term() && leadership == null) {
-            campaign(/* isPreVote= */ false);
-        }
-    }
-
-    private void campaign(boolean isPreVote) {
-        follow(log.term(), null);
-        postponeElection();
-        if (snapshots.isFetching() || !log.voters().all().contains(self)) {
-            return;
-        }
-        var request =
-                new Ballot(
-                        self,
-                        log.term() + 1,
-                        isPreVote,
-                        log.termAt(log.lastIndex()),
-                        log.lastIndex(),
-                        new HashSet<>());
-        if (!isPreVote) {
-            log.save(request.term(), self.toString());
-        }
-        ballot = request;
-        for (RaftPeer peer : log.voters().all()) {
-            if (!peer.equals(self)) {
-                send(peer, voter -> voter.onVoteRequest(request));
-            }
-        }
-        onVote(request, self, log.term(), true);
-    }
-
-    private void onVoteRequest(Ballot request) {
-        boolean granted = grants(request);
-        long term = log.term();
-        send(request.candidate(), candidate -> candidate.onVote(request, self, term, granted));
-    }
-
-    private boolean grants(Ballot request) {
-        long lastIndex = lastIndexRequiredForVote();
-        long lastTerm = log.termAt(lastIndex);
-        boolean isEligible =
-                request.term() >= log.term()
-                        && (request.lastTerm() > lastTerm
-                                || (request.lastTerm() == lastTerm
-                                        && request.lastIndex() >= lastIndex));
-        if (request.isPreVote()) {
-            return isEligible && leader == null;
-        }
-        observeTerm(request.term());
-        if (isEligible && log.vote().isEmpty()) {
-            log.save(request.term(), request.candidate().toString());
-            postponeElection();
-        }
-        return isEligible && log.vote().equals(request.candidate().toString());
-    }
-
-    /** As in {@code VoteHandler}, a replica that has its own removal requires the joint entry. */
-    private long lastIndexRequiredForVote() {
-        RaftRecord latest = log.configurationAt(log.lastIndex());
-        RaftRecord previous = log.configurationAt(latest.index() - 1);
-        return !latest.voters().all().contains(self) && previous.voters().previous().contains(self)
-                ? previous.index()
-                : log.lastIndex();
-    }
-
-    private void onVote(Ballot request, RaftPeer voter, long term, boolean granted) {
-        observeTerm(term);
-        if (request != ballot
-                || !granted
-                || !request.granted().add(voter)
-                || !log.voters().isQuorum(request.granted()::contains)) {
-            return;
-        }
-        if (request.isPreVote()) {
-            campaign(/* isPreVote= */ false);
-            return;
-        }
-        trace("elects this store in term " + request.term());
+    void becomeLeader() {
+        trace("elects this store in term " + log.term());
         process.world().reached("leader elected");
-        ballot = null;
         leader = self;
         leadership = new SimulatedLeader(this);
         leadership.append(log.voters(), new byte[0]);
     }
 
-    private void observeTerm(long term) {
+    void observeTerm(long term) {
         if (term > log.term()) {
             follow(term, null);
         }
     }
 
     void follow(long term, @Nullable RaftPeer next) {
-        ballot = null;
+        elections.endCampaign();
         if (leadership != null) {
             leadership.end();
             leadership = null;
-            postponeElection();
+            elections.postpone();
         }
         if (term > log.term()) {
             log.save(term, "");
@@ -259,6 +178,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     }
 
     void onAppend(SimulatedLeader.Append request) {
+        elections.recordLeaderContact();
         observeTerm(request.term());
         if (request.term() < log.term()) {
             respond(request, false, 0);
@@ -268,7 +188,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
             process.world().fail("region " + region + " has two leaders in term " + log.term());
         }
         follow(request.term(), request.leader());
-        postponeElection();
+        elections.postpone();
         RaftRecord offered = request.snapshot();
         long previous = request.previousIndex();
         if (offered != null && offered.index() > commitIndex) {
@@ -393,7 +313,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public void startFirstElection() {
-        onTimeoutNow(RaftLogEditor.SEED_TERM);
+        elections.campaignAfter(RaftLogEditor.SEED_TERM);
     }
 
     @Override
@@ -463,6 +383,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         follow(log.term(), null);
         applier.thread.drain();
         applier.publish(new GroupState(GroupState.Role.FAILED, null, state().term()));
+        elections.close();
         host.groups.remove(region, this);
     }
 

@@ -1,5 +1,7 @@
 package io.flaredb.it.simulation.raft;
 
+import io.flaredb.raft.transport.LeaseVoteGuard;
+import java.time.Duration;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
@@ -45,6 +47,7 @@ public final class SimulatedHost implements RaftHost {
     final Shared shared;
     final SimulatedProcess process;
     final StorageEngine engine;
+    final LeaseVoteGuard voteGuard;
     final Map<RegionId, SimulatedGroup<?>> groups = new LinkedHashMap<>();
     private final long storeId;
 
@@ -54,6 +57,7 @@ public final class SimulatedHost implements RaftHost {
         this.process = process;
         this.engine = engine;
         this.storeId = storeId;
+        this.voteGuard = new LeaseVoteGuard(Duration.ofNanos(SimulatedGroup.ELECTION_NANOS), process::nanoTime);
         shared.hosts().put(storeId, this);
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.it.simulation.raft;
 
+import java.util.Objects;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotCaughtUpException;
@@ -7,7 +8,7 @@ import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.RaftPeer;
 import java.util.ArrayDeque;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
@@ -50,7 +51,7 @@ final class SimulatedLeader {
     private final DurableLog log;
     private final World world;
     private final long firstIndex;
-    private final Map<RaftPeer, Progress> followers = new HashMap<>();
+    private final Map<RaftPeer, Progress> followers = new LinkedHashMap<>();
     private final Queue<Read> reads = new ArrayDeque<>();
     private CompletableFuture<Void> change =
             new CompletableFuture<>(); // first, that of the election
@@ -65,10 +66,11 @@ final class SimulatedLeader {
         this.log = group.log;
         this.world = group.process.world();
         this.firstIndex = log.lastIndex() + 1;
+        log.voters().all().stream().filter(peer -> !peer.equals(group.self())).forEach(peer -> followers.put(peer, new Progress()));
     }
 
     private Progress progressOf(RaftPeer peer) {
-        return followers.computeIfAbsent(peer, unused -> new Progress());
+        return Objects.requireNonNull(followers.get(peer));
     }
 
     private boolean isQuorum(Predicate<Progress> agrees) {
@@ -98,6 +100,7 @@ final class SimulatedLeader {
             return;
         }
         if (joining != null && !isAlive(joining)) {
+            followers.remove(joining);
             joining = null;
             change.completeExceptionally(new NotCaughtUpException("the peer does not respond"));
         }
@@ -114,15 +117,9 @@ final class SimulatedLeader {
         group.applier.reportLeader(group.self(), log.term());
     }
 
+    /** A removed peer receives entries until the leader has applied the final configuration. */
     private void broadcast() {
-        for (RaftPeer peer : log.voters().all()) {
-            if (!peer.equals(group.self())) {
-                send(peer);
-            }
-        }
-        if (joining != null) {
-            send(joining);
-        }
+        followers.keySet().forEach(this::send);
     }
 
     private void send(RaftPeer peer) {
@@ -144,7 +141,7 @@ final class SimulatedLeader {
 
     /** The index is the last one that matches, or after a rejection the last one that may. */
     void onResponse(RaftPeer peer, Append request, boolean accepted, long index) {
-        if (!peer.equals(joining) && !log.voters().all().contains(peer)) {
+        if (!followers.containsKey(peer)) {
             return; // SOFAJRaft has stopped its replicator
         }
         Progress progress = progressOf(peer);
@@ -194,7 +191,7 @@ final class SimulatedLeader {
                 && progressOf(successor).matchIndex == log.lastIndex()) {
             successorNotified = true;
             long term = log.term();
-            group.send(successor, follower -> follower.onTimeoutNow(term));
+            group.send(successor, follower -> follower.elections.onTransfer(term));
         }
     }
 
@@ -210,6 +207,7 @@ final class SimulatedLeader {
             append(new Voters(log.voters().current(), List.of()), new byte[0]);
             return;
         }
+        followers.keySet().retainAll(log.voters().current());
         change.complete(null);
         if (!log.voters().current().contains(group.self())) {
             group.follow(log.term(), null);
@@ -233,7 +231,7 @@ final class SimulatedLeader {
         if (voters.contains(peer) != votes) {
             change = new CompletableFuture<>();
             if (votes) {
-                followers.remove(peer);
+                followers.put(peer, new Progress());
                 joining = peer;
                 send(peer);
             } else {
@@ -251,6 +249,9 @@ final class SimulatedLeader {
 
     void transferTo(RaftPeer peer) {
         checkNotChanging();
+        if (!followers.containsKey(peer)) {
+            throw new GroupBusyException("the target is not a voter");
+        }
         successor = peer;
         successorNotified = false;
         transferEndNanos = world.nowNanos() + SimulatedGroup.ELECTION_NANOS;

@@ -173,7 +173,7 @@ final class SnapshotTransfer {
                 before,
                 export.files(),
                 position.index(),
-                position.encodeHeader(),
+                position.encodeSnapshot(),
                 () -> machine.onSnapshotInstalled(export.metadata()));
         group.log.continueAfter(position);
         world.reached("snapshot installed");
