@@ -24,6 +24,7 @@ final class Coverage {
                     "transaction COMMITTED",
                     "transaction rerouted",
                     "transaction has priority",
+                    "local prepare",
                     "read snapshot checked",
                     "SnapshotCut FAILED",
                     "entry deduplicated",

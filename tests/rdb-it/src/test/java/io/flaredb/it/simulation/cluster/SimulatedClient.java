@@ -34,9 +34,11 @@ import io.flaredb.server.region.RegionException;
 import java.util.Collection;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -224,6 +226,39 @@ public final class SimulatedClient implements ClusterClient {
     public <Q, R> CompletableFuture<R> sendToRange(
             KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
         return execute(method, request, range.startInclusive(), range, deadline.timeoutNanos());
+    }
+
+    @Override
+    public <Q, R> Optional<CompletableFuture<R>> sendOnceIfLed(
+            KvMethod<Q, R> method, Q request, KeyRange range, Deadline deadline) {
+        return cluster.stores.stream()
+                .filter(store -> store.process() == process)
+                .findFirst()
+                .map(store -> store.node().localRegions())
+                .flatMap(local ->
+                        Optional.ofNullable(local.findLed(range.startInclusive()))
+                                .map(RegionRef::of)
+                                .filter(region -> region.range().equals(range))
+                                .map(region ->
+                                        executeLocally(
+                                                local,
+                                                method,
+                                                with(request, "context", region.context()),
+                                                deadline)));
+    }
+
+    private <Q, R> CompletableFuture<R> executeLocally(
+            LocalRegions local, KvMethod<Q, R> method, Q request, Deadline deadline) {
+        world.reached("local prepare");
+        CompletableFuture<R> response = Futures.started(() -> local.execute(method, request));
+        process.after(
+                deadline.timeoutNanos(),
+                () -> {
+                    if (!response.isDone()) {
+                        response.completeExceptionally(new TimeoutException("no response"));
+                    }
+                });
+        return response.whenComplete((unused, failure) -> world.checkExpected(failure));
     }
 
     @Override

@@ -3,7 +3,6 @@ package io.flaredb.it.simulation.raft;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
-import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.SimulatedThread;
 import io.flaredb.net.flow.Futures;
@@ -17,6 +16,7 @@ import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.raft.log.RaftLogEditor;
 import io.flaredb.storage.RegionId;
 import java.util.List;
@@ -59,7 +59,14 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         this.process = host.process;
         this.region = region;
         this.self = self;
-        var stored = new StoredReplica(region, self, host.engine.replicas().log(region), host.engine, machine, !initial.voters().isEmpty());
+        var stored =
+                new StoredReplica(
+                        region,
+                        self,
+                        host.engine.replicas().log(region),
+                        host.engine,
+                        machine,
+                        !initial.voters().isEmpty());
         this.log = new DurableLog(stored.log(), initial.voters());
         this.elections = new Elections(this, stored);
         this.applier = new Applier<>(this, machine);
@@ -115,7 +122,9 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     /** Returns the voters of the latest configuration in the log: two sets if it is joint. */
     public List<List<RaftPeer>> voterSets() {
         Voters voters = log.voters();
-        return voters.isJoint() ? List.of(voters.current(), voters.previous()) : List.of(voters.current());
+        return voters.isJoint()
+                ? List.of(voters.current(), voters.previous())
+                : List.of(voters.current());
     }
 
     /** Starts an election although the leader may be healthy. */

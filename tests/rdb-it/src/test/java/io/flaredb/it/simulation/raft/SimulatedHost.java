@@ -1,7 +1,5 @@
 package io.flaredb.it.simulation.raft;
 
-import io.flaredb.raft.transport.LeaseVoteGuard;
-import java.time.Duration;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
@@ -11,10 +9,12 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.raft.transport.LeaseVoteGuard;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.grpc.BindableService;
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -57,7 +57,9 @@ public final class SimulatedHost implements RaftHost {
         this.process = process;
         this.engine = engine;
         this.storeId = storeId;
-        this.voteGuard = new LeaseVoteGuard(Duration.ofNanos(SimulatedGroup.ELECTION_NANOS), process::nanoTime);
+        this.voteGuard =
+                new LeaseVoteGuard(
+                        Duration.ofNanos(SimulatedGroup.ELECTION_NANOS), process::nanoTime);
         shared.hosts().put(storeId, this);
     }
 

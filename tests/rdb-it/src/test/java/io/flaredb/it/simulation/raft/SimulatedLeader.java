@@ -1,6 +1,5 @@
 package io.flaredb.it.simulation.raft;
 
-import java.util.Objects;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotCaughtUpException;
@@ -11,6 +10,7 @@ import java.util.ArrayDeque;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Predicate;
@@ -66,7 +66,9 @@ final class SimulatedLeader {
         this.log = group.log;
         this.world = group.process.world();
         this.firstIndex = log.lastIndex() + 1;
-        log.voters().all().stream().filter(peer -> !peer.equals(group.self())).forEach(peer -> followers.put(peer, new Progress()));
+        log.voters().all().stream()
+                .filter(peer -> !peer.equals(group.self()))
+                .forEach(peer -> followers.put(peer, new Progress()));
     }
 
     private Progress progressOf(RaftPeer peer) {
