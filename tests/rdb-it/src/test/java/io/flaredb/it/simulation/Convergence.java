@@ -8,7 +8,6 @@ import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.KeyExpiry;
@@ -62,7 +61,7 @@ record Convergence(SimulatedCluster cluster) {
                         "region "
                                 + region.getId()
                                 + " needs a leader and equal replicas for its route "
-                                + describe(region));
+                                + SimulatedCluster.describe(region));
             }
         }
         for (RegionPeer replica : cluster.replicas()) {
@@ -128,33 +127,6 @@ record Convergence(SimulatedCluster cluster) {
                 cluster.world.fail(store.process().host() + " has keys outside its regions");
             }
         }
-    }
-
-    /** Describes every replica, for the report of a failure. */
-    List<String> replicaStates() {
-        return cluster.replicas().stream()
-                .map(each ->
-                        "%s: %s%s, merge phase %s; %s"
-                                .formatted(
-                                        nameOf(each),
-                                        describe(each.descriptor()),
-                                        each.metadata().isMembershipAssumed() ? " (assumed)" : "",
-                                        each.mergePhase(),
-                                        SimulatedCluster.groupOf(each)
-                                                .map(Object::toString)
-                                                .orElse("not started")))
-                .sorted()
-                .toList();
-    }
-
-    private static String describe(Region region) {
-        return "[%s, %s) version %d, conf_version %d, peers %s"
-                .formatted(
-                        region.getStartKey().toStringUtf8(),
-                        region.getEndKey().toStringUtf8(),
-                        region.getEpoch().getVersion(),
-                        region.getEpoch().getConfVersion(),
-                        region.getPeersList().stream().map(RegionDescriptors::raftPeer).toList());
     }
 
     private List<RegionPeer> replicasOf(long regionId) {

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Clients that repeat random operations and record their outcomes. A key starts with one of a few
@@ -56,11 +57,20 @@ abstract class SimulatedWorkload {
 
     private void repeat(SimulatedClient client) {
         if (!stopped) {
-            track(runOperation(client))
-                    .thenRun(() ->
-                            process.after(
-                                    world.between(10 * MILLISECOND, SECOND), () -> repeat(client)));
+            track(runOperation(client)).thenRun(() -> think(() -> repeat(client)));
         }
+    }
+
+    private void think(Runnable next) {
+        AtomicBoolean isDue = new AtomicBoolean(true);
+        Runnable once =
+                () -> {
+                    if (isDue.getAndSet(false)) {
+                        next.run();
+                    }
+                };
+        process.after(world.between(10 * MILLISECOND, 2 * SECOND), once);
+        world.onWake(() -> process.execute(once));
     }
 
     private CompletableFuture<?> track(CompletableFuture<?> operation) {

@@ -4,6 +4,7 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.fault.Nemesis;
 import io.flaredb.it.simulation.world.FailureLog;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.storage.FailPoint;
@@ -41,10 +42,10 @@ final class SimulationRun {
                 Stream.of("c", "f").filter(unused -> world.chance(0.4)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster = new SimulatedCluster(world, stores, splitKeys, bytesPerKey)) {
-            FaultInjector faults = new FaultInjector(cluster);
-            FailPoint.OBSERVER.set(faults::onFailPoint);
+            Nemesis nemesis = new Nemesis(cluster, SimulatedWorkload.LETTERS);
+            FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {
-                run(cluster, faults);
+                run(cluster, nemesis);
             } finally {
                 FailPoint.OBSERVER.remove();
             }
@@ -72,22 +73,17 @@ final class SimulationRun {
         }
     }
 
-    private static void run(SimulatedCluster cluster, FaultInjector faults) {
+    private static void run(SimulatedCluster cluster, Nemesis nemesis) {
         World world = cluster.world;
         List<SimulatedWorkload> workloads =
                 world.pickSome(WORKLOADS).stream().map(each -> each.apply(cluster)).toList();
-        SimulatedOperator operator = new SimulatedOperator(cluster);
         world.run(SECOND); // the stores register in the order of their IDs
         // Some seeds leave the regions idle, so that no client write hides a missing event.
         int maxClients = world.random().nextInt(1, 6);
         workloads.forEach(workload -> workload.start(world.random().nextInt(maxClients + 1)));
-        operator.start();
-        faults.start();
-        world.run(FAULT_SECONDS * SECOND);
+        nemesis.run(FAULT_SECONDS * SECOND);
 
-        operator.stop();
         workloads.forEach(SimulatedWorkload::stop);
-        world.run(faults.stop());
         awaitConvergence(cluster, workloads);
         workloads.forEach(SimulatedWorkload::startFinalReads);
         awaitConvergence(cluster, workloads);
@@ -112,7 +108,7 @@ final class SimulationRun {
                 return;
             }
         }
-        convergence.replicaStates().forEach(state -> world.trace("checker", state));
+        cluster.traceReplicas();
         world.fail(
                 "no recovery within "
                         + RECOVERY_SECONDS

@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
 record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, long ownStoreId)
         implements StoreAdminClient {
     private <T extends @Nullable Object> CompletableFuture<T> call(
-            long storeId, Function<StoreNode, CompletableFuture<T>> handler) {
-        return cluster.call(process, storeId, 6 * World.SECOND, handler)
+            String name, long storeId, Function<StoreNode, CompletableFuture<T>> handler) {
+        return cluster.call(name, process, storeId, 6 * World.SECOND, handler)
                 .exceptionally(failure -> {
                     Throwable cause = Futures.unwrap(failure);
                     throw new ChangeRejectedException(
@@ -34,23 +34,31 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
     @Override
     public CompletableFuture<?> createReplica(Region region, Peer peer) {
         return call(
+                "createReplica",
                 peer.getStoreId(),
                 node -> node.membershipVerifier().create(region, peer, ownStoreId, 0));
     }
 
     @Override
     public CompletableFuture<?> destroyReplica(Region region, Peer peer) {
-        return call(peer.getStoreId(), node -> node.membershipVerifier().remove(region, peer));
+        return call(
+                "destroyReplica",
+                peer.getStoreId(),
+                node -> node.membershipVerifier().remove(region, peer));
     }
 
     @Override
     public CompletableFuture<GetMembershipResponse> membership(long storeId, long regionId) {
-        return call(storeId, node -> node.membershipVerifier().describe(storeId, regionId));
+        return call(
+                "membership",
+                storeId,
+                node -> node.membershipVerifier().describe(storeId, regionId));
     }
 
     @Override
     public CompletableFuture<?> flush(RegionId region, Peer peer, long index) {
         return call(
+                "flush",
                 peer.getStoreId(),
                 node -> node.rangeChanges().flusher().flushLocal(region, peer, index));
     }
@@ -62,7 +70,8 @@ record SimulatedAdminClient(SimulatedCluster cluster, SimulatedProcess process, 
 
     @Override
     public CompletableFuture<Boolean> releaseMergeSource(long storeId, MergeSource attempt) {
-        return call(storeId, node -> node.rangeChanges().releaseSource(attempt));
+        return call(
+                "releaseMergeSource", storeId, node -> node.rangeChanges().releaseSource(attempt));
     }
 
     @Override

@@ -31,6 +31,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
+import io.flaredb.storage.RegionId;
 import java.util.Collection;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
@@ -59,12 +60,14 @@ public final class SimulatedClient implements ClusterClient {
     private final RequestId session;
     private final NavigableSet<Long> inFlight = new TreeSet<>();
     private final NavigableMap<Bytes, Route> routes = new TreeMap<>();
+    private final double evictionProbability;
     private long lastSequence;
 
     public SimulatedClient(SimulatedCluster cluster, SimulatedProcess process) {
         this.cluster = cluster;
         this.process = process;
         this.world = cluster.world;
+        this.evictionProbability = cluster.routeEvictionProbability;
         this.session =
                 RequestId.newBuilder()
                         .setClientId(world.random().nextLong())
@@ -117,7 +120,9 @@ public final class SimulatedClient implements ClusterClient {
                                 .setRegionId(region.getId())
                                 .setRegionEpoch(region.getEpoch())
                                 .build());
+        world.setRegion(new RegionId(region.getId()));
         return cluster.call(
+                        method.name(),
                         process,
                         route.storeId(),
                         ATTEMPT_NANOS,
@@ -156,16 +161,20 @@ public final class SimulatedClient implements ClusterClient {
     }
 
     private CompletableFuture<Route> route(Bytes key) {
+        if (world.chance(evictionProbability)) {
+            routes.clear();
+        }
         var floor = routes.floorEntry(key);
         if (floor != null && RegionDescriptors.rangeOf(floor.getValue().region()).contains(key)) {
             return CompletableFuture.completedFuture(floor.getValue());
         }
-        return callPd(pd -> pd.route(key).orElseThrow().getRegion())
+        return callPd("route lookup", pd -> pd.route(key).orElseThrow().getRegion())
                 .thenApply(region -> cache(region, world.pick(region.getPeersList())));
     }
 
-    private <T> CompletableFuture<T> callPd(Function<PlacementDriver, T> request) {
+    private <T> CompletableFuture<T> callPd(String name, Function<PlacementDriver, T> request) {
         return cluster.network.call(
+                name,
                 process,
                 cluster.pd.process(),
                 ATTEMPT_NANOS,
@@ -271,7 +280,10 @@ public final class SimulatedClient implements ClusterClient {
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return retry(
                 deadline.timeoutNanos(),
-                () -> callPd(pd -> new TimestampRange(pd.allocateTimestamps(count), count)));
+                () ->
+                        callPd(
+                                "timestamp",
+                                pd -> new TimestampRange(pd.allocateTimestamps(count), count)));
     }
 
     @Override

@@ -6,9 +6,11 @@ import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.control.Procedure;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -31,6 +33,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final SimulatedHost.Shared raft;
     final InitialRegions initialRegions;
     final long bytesPerKey;
+    final double routeEvictionProbability;
     BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, unused2) -> {};
 
     /**
@@ -42,6 +45,7 @@ public final class SimulatedCluster implements AutoCloseable {
         this.initialRegions = new InitialRegions(3, splitKeys);
         this.world = world;
         this.bytesPerKey = bytesPerKey;
+        this.routeEvictionProbability = world.limit(1, 50, 0) / 100.0;
         this.network = new SimulatedNetwork(world);
         this.pd = new SimulatedPd(world);
         this.raft =
@@ -86,12 +90,14 @@ public final class SimulatedCluster implements AutoCloseable {
     }
 
     <T extends @Nullable Object> CompletableFuture<T> call(
+            String name,
             SimulatedProcess from,
             long storeId,
             long timeoutNanos,
             Function<StoreNode, CompletableFuture<T>> handler) {
         SimulatedStore store = store(storeId);
         return network.call(
+                name,
                 from,
                 store.process(),
                 timeoutNanos,
@@ -100,6 +106,32 @@ public final class SimulatedCluster implements AutoCloseable {
                                 ? handler.apply(store.node())
                                 : CompletableFuture.failedFuture(
                                         new TimeoutException("the store is starting")));
+    }
+
+    /** Traces the state of every replica, for the report of a failure. */
+    public void traceReplicas() {
+        replicas().stream()
+                .map(each ->
+                        "region %s on store%d: %s%s, merge phase %s; %s"
+                                .formatted(
+                                        each.id(),
+                                        each.self().getStoreId(),
+                                        describe(each.descriptor()),
+                                        each.metadata().isMembershipAssumed() ? " (assumed)" : "",
+                                        each.mergePhase(),
+                                        groupOf(each).map(Object::toString).orElse("not started")))
+                .sorted()
+                .forEach(state -> world.trace("checker", state));
+    }
+
+    public static String describe(Region region) {
+        return "[%s, %s) version %d, conf_version %d, peers %s"
+                .formatted(
+                        region.getStartKey().toStringUtf8(),
+                        region.getEndKey().toStringUtf8(),
+                        region.getEpoch().getVersion(),
+                        region.getEpoch().getConfVersion(),
+                        region.getPeersList().stream().map(RegionDescriptors::raftPeer).toList());
     }
 
     @Override

@@ -83,9 +83,9 @@ public final class SimulatedPd {
         }
     }
 
-    /** Ends the term during its next commit, which may or may not take effect. */
-    public void failInNextCommit() {
-        failsInNextCommit = true;
+    /** Sets whether the term ends during its next commit, which may or may not take effect. */
+    public void setFailsInNextCommit(boolean value) {
+        failsInNextCommit = value;
     }
 
     private final class TermLog implements MetadataLog {

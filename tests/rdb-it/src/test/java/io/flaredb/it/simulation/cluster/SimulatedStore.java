@@ -35,6 +35,7 @@ public final class SimulatedStore {
     private Path directory;
     private SimulatedProcess process;
     private StoreNode node;
+    private Runnable restart = () -> {};
     private boolean started;
 
     SimulatedStore(SimulatedCluster cluster, long id) {
@@ -104,6 +105,7 @@ public final class SimulatedStore {
         }
         String name = transition.procedure() + " " + transition.state();
         world.reached(name);
+        world.setRegion(transition.region());
         process.trace(
                 "region " + transition.region() + " " + name + describe(transition.failure()));
         if (transition.state() instanceof Procedure.End) {
@@ -156,13 +158,21 @@ public final class SimulatedStore {
         Path lost = directory;
         directory = world.newDirectory();
         DirectoryCopy.make(lost, directory);
-        world.after(
-                downNanos,
+        SimulatedProcess crashed = process;
+        restart =
                 () -> {
-                    node.engine().close();
-                    DirectoryCopy.delete(lost);
-                    boot();
-                });
+                    if (process == crashed) {
+                        node.engine().close();
+                        DirectoryCopy.delete(lost);
+                        boot();
+                    }
+                };
+        world.after(downNanos, restart);
+    }
+
+    /** Ends the downtime of a crash early. */
+    public void restart() {
+        world.after(0, restart);
     }
 
     public long id() {

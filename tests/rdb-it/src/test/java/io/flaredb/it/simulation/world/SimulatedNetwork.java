@@ -1,20 +1,21 @@
 package io.flaredb.it.simulation.world;
 
 import io.flaredb.net.flow.Futures;
-import java.util.HashMap;
-import java.util.Map;
+import io.flaredb.storage.RegionId;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BiConsumer;
+import java.util.function.BiPredicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Delivers messages between processes. It loses, delays, reorders and duplicates them. */
 public final class SimulatedNetwork {
-    private record Link(String from, String to) {}
-
     private final World world;
-    private final Map<Link, Long> blockedUntilNanos = new HashMap<>();
+    private final List<BiPredicate<String, String>> blocked = new ArrayList<>();
     private double faultProbability;
 
     public SimulatedNetwork(World world) {
@@ -28,15 +29,27 @@ public final class SimulatedNetwork {
 
     /** Blocks one direction between two hosts. */
     public void block(String from, String to, long nanos) {
-        blockedUntilNanos.merge(new Link(from, to), world.nowNanos() + nanos, Math::max);
+        world.after(nanos, block((a, b) -> a.equals(from) && b.equals(to)));
+    }
+
+    /** Blocks the selected pairs of a sending and a receiving host, until the result is run. */
+    public Runnable block(BiPredicate<String, String> links) {
+        blocked.add(links);
+        return () -> blocked.remove(links);
+    }
+
+    private boolean isBlocked(SimulatedProcess from, SimulatedProcess to) {
+        for (BiPredicate<String, String> links : blocked) {
+            if (links.test(from.host(), to.host())) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Decides whether one message arrives. */
     public boolean passes(SimulatedProcess from, SimulatedProcess to) {
-        if (!from.isAlive()
-                || !to.isAlive()
-                || world.nowNanos()
-                        < blockedUntilNanos.getOrDefault(new Link(from.host(), to.host()), 0L)) {
+        if (!from.isAlive() || !to.isAlive() || isBlocked(from, to)) {
             return false;
         }
         boolean isLost = world.chance(faultProbability);
@@ -70,6 +83,16 @@ public final class SimulatedNetwork {
             SimulatedProcess to,
             long timeoutNanos,
             Supplier<CompletableFuture<T>> handler) {
+        return call("call", from, to, timeoutNanos, handler);
+    }
+
+    /** Like the other overload. The request and the completion are steps with this name. */
+    public <T extends @Nullable Object> CompletableFuture<T> call(
+            String name,
+            SimulatedProcess from,
+            SimulatedProcess to,
+            long timeoutNanos,
+            Supplier<CompletableFuture<T>> handler) {
         CompletableFuture<T> response = new CompletableFuture<>();
         BiConsumer<T, @Nullable Throwable> respond =
                 (value, failure) ->
@@ -81,7 +104,8 @@ public final class SimulatedNetwork {
                                         : () ->
                                                 response.completeExceptionally(
                                                         Futures.unwrap(failure)));
-        send(from, to, () -> Futures.started(handler).whenComplete(respond));
+        Runnable handle = () -> Futures.started(handler).whenComplete(respond);
+        send(from, to, () -> to.runStep(name + " request", handle));
         // The host of a dead process refuses the connection.
         from.after(
                 to.isAlive() ? timeoutNanos : World.MILLISECOND,
@@ -90,6 +114,12 @@ public final class SimulatedNetwork {
                         response.completeExceptionally(new TimeoutException("no response"));
                     }
                 });
-        return response;
+        RegionId region = world.region();
+        Executor completion =
+                task -> {
+                    world.setRegion(region);
+                    from.runStep(name + " completion", task);
+                };
+        return response.whenCompleteAsync((unused, unused2) -> {}, completion);
     }
 }

@@ -1,7 +1,9 @@
 package io.flaredb.it.simulation.world;
 
 import io.flaredb.rpc.time.TaskScheduler;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -18,6 +20,7 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
     private final World world;
     private final String host;
     private final Map<String, SimulatedThread> threads = new HashMap<>();
+    private final List<Runnable> pausedTasks = new ArrayList<>();
     private long pausedUntilNanos;
     private boolean alive = true;
 
@@ -50,6 +53,27 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     public void pause(long nanos) {
         pausedUntilNanos = world.nowNanos() + nanos;
+        world.after(nanos, this::runPausedTasks);
+    }
+
+    public void resume() {
+        pausedUntilNanos = 0;
+        runPausedTasks();
+    }
+
+    private void runPausedTasks() {
+        pausedTasks.forEach(this::execute);
+        pausedTasks.clear();
+    }
+
+    /** Runs a step of the current event, now or after its hold has ended. */
+    void runStep(String kind, Runnable action) {
+        world.steps.pass(new Step(this, kind, world.region()), action);
+    }
+
+    /** Returns an executor whose tasks are steps of one kind. */
+    public Executor steps(String kind) {
+        return task -> execute(() -> runStep(kind, task));
     }
 
     public void stall(String thread, long nanos) {
@@ -68,7 +92,7 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     private void runUnlessPaused(Runnable task) {
         if (world.nowNanos() < pausedUntilNanos) {
-            after(pausedUntilNanos - world.nowNanos() + world.latencyNanos(), task);
+            pausedTasks.add(task);
         } else if (alive) {
             world.running = this;
             task.run();
@@ -92,7 +116,7 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public SimulatedThread newSerialExecutor(String name) {
-        SimulatedThread thread = new SimulatedThread(this);
+        SimulatedThread thread = new SimulatedThread(this, name);
         threads.put(name, thread);
         return thread;
     }
@@ -103,18 +127,18 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
                 0, threads, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1)) {
             @Override
             public void execute(Runnable task) {
-                SimulatedProcess.this.execute(task);
+                steps(name + " task").execute(task);
             }
         };
     }
 
     @Override
     public Executor virtualThreads(String name) {
-        return this;
+        return steps(name + " task");
     }
 
     @Override
     public Executor platformThreads(String name) {
-        return this;
+        return steps(name + " task");
     }
 }

@@ -15,12 +15,14 @@ import java.util.concurrent.TimeUnit;
 public final class SimulatedThread extends AbstractExecutorService
         implements ScheduledExecutorService {
     private final SimulatedProcess process;
+    private final String stepKind;
     private final Queue<Runnable> tasks = new ArrayDeque<>();
     private long busyUntilNanos;
-    private int dueTasks; // including the running one, which may be preempted
+    private int dueTasks; // including the running one, which may be held or preempted
 
-    SimulatedThread(SimulatedProcess process) {
+    SimulatedThread(SimulatedProcess process, String name) {
         this.process = process;
+        this.stepKind = name + " thread";
     }
 
     /** Delays the tasks that are submitted from now on. */
@@ -43,9 +45,12 @@ public final class SimulatedThread extends AbstractExecutorService
     }
 
     private void runNext() {
-        if (dueTasks++ > 0) {
-            return;
+        if (dueTasks++ == 0) {
+            process.runStep(stepKind, this::runDue);
         }
+    }
+
+    private void runDue() {
         for (; dueTasks > 0; dueTasks--) {
             Runnable next = tasks.poll();
             if (next != null && process.isAlive()) {

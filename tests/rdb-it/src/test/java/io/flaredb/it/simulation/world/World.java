@@ -9,6 +9,7 @@ import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
+import io.flaredb.storage.RegionId;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -33,7 +34,8 @@ public final class World {
     public static final long SECOND = 1_000 * MILLISECOND;
     private static final long START_MILLIS = 1_800_000_000_000L;
 
-    private record Event(long nanos, long sequence, Runnable action) implements Comparable<Event> {
+    private record Event(long nanos, long sequence, @Nullable RegionId region, Runnable action)
+            implements Comparable<Event> {
         @Override
         public int compareTo(Event other) {
             return nanos != other.nanos
@@ -42,15 +44,19 @@ public final class World {
         }
     }
 
+    public final StepGate steps = new StepGate(this);
+
     private final PriorityQueue<Event> events = new PriorityQueue<>();
     private final RandomGenerator random;
     private final Path directory;
     private final List<String> trace = new ArrayList<>();
     private final Map<String, Long> counts = new TreeMap<>();
+    private final List<Runnable> idleClients = new ArrayList<>();
     private long nowNanos;
     private long lastSequence;
     private double stallProbability;
     private @Nullable String violation;
+    private @Nullable RegionId region;
     @Nullable SimulatedProcess running;
 
     public World(long seed, Path directory) {
@@ -99,6 +105,12 @@ public final class World {
         return shuffled.subList(0, (int) between(1, items.size() + 1L));
     }
 
+    /** Returns each item with a probability, and at least one. */
+    public <T> List<T> pickAbout(double share, List<T> items) {
+        List<T> picked = items.stream().filter(unused -> chance(share)).toList();
+        return picked.isEmpty() ? List.of(pick(items)) : picked;
+    }
+
     /**
      * Returns the value of a limit. In half of the calls it is tiny, so that the code beyond the
      * limit runs constantly.
@@ -125,7 +137,30 @@ public final class World {
 
     /** Schedules an event outside any process. */
     public void after(long delayNanos, Runnable action) {
-        events.add(new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), action));
+        events.add(new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), region, action));
+    }
+
+    /**
+     * Returns the region for which the current event works. Each event inherits it from its cause.
+     */
+    public @Nullable RegionId region() {
+        return region;
+    }
+
+    public void setRegion(@Nullable RegionId value) {
+        region = value;
+    }
+
+    /** Runs an action at the next {@link #wakeClients}. */
+    public void onWake(Runnable action) {
+        idleClients.add(action);
+    }
+
+    /** Ends the think time of all clients, so that the next fault meets operations in flight. */
+    public void wakeClients() {
+        List<Runnable> woken = List.copyOf(idleClients);
+        idleClients.clear();
+        woken.forEach(Runnable::run);
     }
 
     /** Runs the events of a period. Stops at the first violation. */
@@ -145,6 +180,7 @@ public final class World {
             Event event = events.remove();
             nowNanos = event.nanos();
             running = null;
+            region = event.region();
             try {
                 event.action().run();
             } catch (RuntimeException | AssertionError e) {

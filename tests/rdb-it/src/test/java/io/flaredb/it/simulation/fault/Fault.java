@@ -1,0 +1,27 @@
+package io.flaredb.it.simulation.fault;
+
+/** The kinds of faults. {@link FaultInjector} implements them. */
+enum Fault {
+    CRASH,
+    CRASH_OF_ALL_STORES,
+    PAUSE,
+    /** The store reaches no other store. */
+    ISOLATION,
+    /** The stores of the focus reach only each other, and not the placement driver. */
+    PARTITION,
+    ONE_WAY_PARTITION,
+    PD_PARTITION,
+    PD_FAILOVER,
+    PD_FAILOVER_IN_COMMIT,
+    /** A replica campaigns, although the leader may be healthy. */
+    ELECTION,
+    /** A replica receives no Raft messages. */
+    DISCONNECTED_REPLICA,
+    /** A replica receives no Raft messages until the others have compacted their logs. */
+    MISSED_ENTRIES,
+    LAGGING_REPLICA,
+    /** The store holds all steps of one kind. */
+    SLOW_STEP,
+    /** The store flushes its data, which changes what a crash loses. */
+    FLUSH
+}

@@ -1,0 +1,47 @@
+package io.flaredb.it.simulation.fault;
+
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The stores and the region at which most faults and commands of an episode aim. Deep bugs need
+ * several events on one replica, which independent choices would rarely produce.
+ */
+record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable RegionId region) {
+    private static final double HIT_PROBABILITY = 0.8;
+
+    /** Returns a focus on no particular store or region. */
+    static Focus none(SimulatedCluster cluster) {
+        return new Focus(cluster, cluster.stores, null);
+    }
+
+    boolean hits() {
+        return cluster.world.chance(HIT_PROBABILITY);
+    }
+
+    SimulatedStore pickStore() {
+        return cluster.world.pick(hits() ? stores : cluster.stores);
+    }
+
+    /** Returns one of some replicas, usually that of the region. */
+    Optional<RegionPeer> pickReplica(List<RegionPeer> replicas) {
+        if (replicas.isEmpty()) {
+            return Optional.empty();
+        }
+        return replicas.stream()
+                .filter(each -> each.id().equals(region) && hits())
+                .findFirst()
+                .or(() -> Optional.of(cluster.world.pick(replicas)));
+    }
+
+    @Override
+    public String toString() {
+        return stores.stream().map(each -> each.process().host()).toList()
+                + (region == null ? "" : " and region " + region);
+    }
+}
