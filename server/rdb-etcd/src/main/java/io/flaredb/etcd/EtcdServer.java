@@ -40,7 +40,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -78,7 +77,8 @@ public final class EtcdServer implements AutoCloseable {
         namespace = namespaceOf(name);
         keySpace = new KeySpaceClient(node, namespace, options.limits());
         CallBinder binder =
-                new CallBinder(store.rpc().loops(), store.responseBudget(), options.limits());
+                new CallBinder(
+                        store.rpc().loops()::current, store.responseBudget(), options.limits());
         EtcdClusterService members = new EtcdClusterService(store, keySpace, binder);
         terminator = new StreamTerminator(keySpace, store.options().watchLimits().maxWatches());
         watches =
@@ -174,9 +174,9 @@ public final class EtcdServer implements AutoCloseable {
             GatewayLimits gatewayLimits) {
         EtcdServer started = new EtcdServer(store, name, address, options, gatewayLimits);
         started.isolate();
-        started.isolated
-                .copy()
-                .completeOnTimeout(false, SPLIT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+        started.node
+                .scheduler()
+                .completeOnTimeout(started.isolated.copy(), false, SPLIT_TIMEOUT)
                 .join();
         started.keySpace.currentHeader().join(); // a node without a replica has no other source
         started.server.becomeReady();
@@ -211,9 +211,7 @@ public final class EtcdServer implements AutoCloseable {
                         return;
                     }
                     LOG.debug("the {} has no region of its own yet", namespace, error);
-                    CompletableFuture.delayedExecutor(
-                                    SPLIT_RETRY_DELAY.toMillis(), TimeUnit.MILLISECONDS)
-                            .execute(this::isolate);
+                    node.scheduler().delayedExecutor(SPLIT_RETRY_DELAY).execute(this::isolate);
                 });
     }
 

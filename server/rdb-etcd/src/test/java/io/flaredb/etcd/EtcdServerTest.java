@@ -263,7 +263,7 @@ class EtcdServerTest {
                         space.cluster().store().node(), EtcdServer.namespaceOf("streams"));
         var binder =
                 new CallBinder(
-                        space.cluster().store().rpc().loops(),
+                        space.cluster().store().rpc().loops()::current,
                         space.cluster().store().responseBudget(),
                         EtcdRequestLimits.DEFAULT);
         try (StreamTerminator terminator = new StreamTerminator(keySpace, 0);

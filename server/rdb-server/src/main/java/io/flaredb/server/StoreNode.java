@@ -646,6 +646,10 @@ public final class StoreNode implements AutoCloseable {
                                 : cluster().split(start, deadline).thenApply(unused -> true));
     }
 
+    public TaskScheduler scheduler() {
+        return scheduler;
+    }
+
     /** Returns the access to this store that its cluster client needs. */
     public ClusterClient.LocalRegions localRegions() {
         return localRegions(Optional::empty);

@@ -213,11 +213,12 @@ class ArchitectureTest {
                         "WatchProxy",
                         // Admission, sampling and the timeouts of single requests.
                         "AdmissionControl",
-                        "ExtensionOperations",
                         "LatencySampler",
                         "LeaseMonitor",
                         "ReservationHandler",
-                        "StoreCompactor");
+                        "StoreCompactor",
+                        // It runs in the command-line tool.
+                        "EtcdImporter");
     }
 
     @Test
@@ -238,7 +239,7 @@ class ArchitectureTest {
 
     private Set<String> serverClassesThatUse(Predicate<AccessTarget> forbidden) {
         return product.stream()
-                .filter(type -> moduleOf(type).equals("server"))
+                .filter(type -> Set.of("server", "etcd").contains(moduleOf(type)))
                 .filter(type ->
                         type.getAccessesFromSelf().stream()
                                 .anyMatch(access -> forbidden.test(access.getTarget())))

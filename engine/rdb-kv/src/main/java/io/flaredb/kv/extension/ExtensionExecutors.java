@@ -8,10 +8,17 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.ServiceLoader;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 
 /** Passes the commands of one batch to their extensions. Confined to the apply thread. */
 public final class ExtensionExecutors {
+    /**
+     * Replaces the extension of the commands that a thread applies. Only the simulation sets it.
+     */
+    public static final ThreadLocal<UnaryOperator<StateMachineExtension>> INTERCEPTOR =
+            ThreadLocal.withInitial(UnaryOperator::identity);
+
     private static final Map<String, StateMachineExtension> BY_TYPE =
             ServiceLoader.load(
                             StateMachineExtension.class,
@@ -38,7 +45,9 @@ public final class ExtensionExecutors {
     public CommandResult execute(long index, Command.Extension command) {
         Namespace namespace = command.namespace();
         return started.computeIfAbsent(
-                        namespace.type(), unused -> extensionOf(namespace).newExecutor(batch))
+                        namespace.type(),
+                        unused ->
+                                INTERCEPTOR.get().apply(extensionOf(namespace)).newExecutor(batch))
                 .execute(index, command);
     }
 

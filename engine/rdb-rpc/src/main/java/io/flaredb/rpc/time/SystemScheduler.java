@@ -1,7 +1,9 @@
 package io.flaredb.rpc.time;
 
 import java.security.SecureRandom;
+import java.time.Duration;
 import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -21,6 +23,17 @@ final class SystemScheduler implements TaskScheduler {
     @Override
     public RandomGenerator random() {
         return random;
+    }
+
+    @Override
+    public Executor delayedExecutor(Duration delay) {
+        return CompletableFuture.delayedExecutor(delay.toNanos(), TimeUnit.NANOSECONDS);
+    }
+
+    @Override
+    public <T> CompletableFuture<T> completeOnTimeout(
+            CompletableFuture<T> future, T value, Duration timeout) {
+        return future.completeOnTimeout(value, timeout.toNanos(), TimeUnit.NANOSECONDS);
     }
 
     @Override

@@ -1,5 +1,7 @@
 package io.flaredb.rpc.time;
 
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -17,6 +19,13 @@ public interface TaskScheduler {
     long nanoTime();
 
     RandomGenerator random();
+
+    /** Returns an executor that starts each task after a delay. The tasks must not block. */
+    Executor delayedExecutor(Duration delay);
+
+    /** Completes a future with a value unless it is done within a timeout, and returns it. */
+    <T> CompletableFuture<T> completeOnTimeout(
+            CompletableFuture<T> future, T value, Duration timeout);
 
     /** Creates an executor with one thread, which starts with the first task. */
     ScheduledExecutorService newSerialExecutor(String name);

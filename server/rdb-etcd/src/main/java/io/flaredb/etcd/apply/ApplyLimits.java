@@ -17,7 +17,7 @@ import io.flaredb.etcd.mvcc.KeySpaceLayout;
  *     of an ended lease or executes an expensive write
  * @param leases the maximum number of leases in a key space
  */
-record ApplyLimits(
+public record ApplyLimits(
         long changedBytes,
         long readBytes,
         int commandBytes,
@@ -26,7 +26,7 @@ record ApplyLimits(
         int sweepChanges,
         int stepBytes,
         int leases) {
-    static final ApplyLimits DEFAULT =
+    public static final ApplyLimits DEFAULT =
             new ApplyLimits(
                     96 << 20,
                     256 << 20,

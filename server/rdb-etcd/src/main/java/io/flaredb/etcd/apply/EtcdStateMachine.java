@@ -32,7 +32,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
         this(ApplyLimits.DEFAULT);
     }
 
-    EtcdStateMachine(ApplyLimits limits) {
+    public EtcdStateMachine(ApplyLimits limits) {
         this.limits = limits;
     }
 

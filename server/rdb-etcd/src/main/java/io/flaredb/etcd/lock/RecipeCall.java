@@ -19,9 +19,9 @@ import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;
 import io.grpc.Status;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
@@ -35,7 +35,7 @@ final class RecipeCall {
     /** The TTL of a session in etcd's Go client. */
     private static final long DEFAULT_TTL_SECONDS = 60;
 
-    private static final long RETRY_DELAY_MILLIS = 100;
+    private static final Duration RETRY_DELAY = Duration.ofMillis(100);
 
     /** The fixed overhead of a call covers a response of this size. */
     private static final int UNCOUNTED_BYTES = 1_024;
@@ -150,9 +150,7 @@ final class RecipeCall {
                     throw e;
                 }
             }
-            await(
-                    new CompletableFuture<>()
-                            .completeOnTimeout(true, RETRY_DELAY_MILLIS, TimeUnit.MILLISECONDS));
+            await(kv.scheduler().completeOnTimeout(new CompletableFuture<>(), true, RETRY_DELAY));
         }
     }
 

@@ -145,9 +145,9 @@ public final class RecipeRunner implements AutoCloseable {
         if (closed) {
             call.abort(StreamTerminator.STOPPED);
         }
-        Thread.ofVirtual()
-                .name("etcd-recipe")
-                .start(() -> {
+        kv.scheduler()
+                .virtualThreads("etcd-recipe")
+                .execute(() -> {
                     try {
                         body.accept(call);
                         observer.onCompleted();

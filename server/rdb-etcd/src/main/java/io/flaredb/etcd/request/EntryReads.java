@@ -32,7 +32,6 @@ import java.io.UncheckedIOException;
 import java.util.List;
 import java.util.Objects;
 import java.util.OptionalLong;
-import java.util.concurrent.ThreadLocalRandom;
 
 /** Builds the operations that return entries: ranges, transactions, replays, and their pages. */
 record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storage) {
@@ -126,7 +125,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                 (reader, state, region, responseBytes) -> {
                     HistoryHolds holds = HistoryHolds.of(storage);
                     Namespace namespace = reader.layout().namespace();
-                    long id = ThreadLocalRandom.current().nextLong();
+                    long id = region.scheduler().random().nextLong();
                     holds.hold(
                             id,
                             namespace,

@@ -21,15 +21,15 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 
 /** Reads one page of a key space's history as watch events, and can wait for the next write. */
 final class HistoryQuery {
-    private static final long MAX_WAIT_MILLIS = 250;
+    private static final Duration MAX_WAIT = Duration.ofMillis(250);
     private static final int MAX_PAGE_BYTES = 4 << 20;
 
     // These bound the work for a page in which few changes match.
@@ -88,7 +88,8 @@ final class HistoryQuery {
         if (appliedIndex(region) != request.getWaitAtIndex()) {
             written.complete(true);
         }
-        return written.completeOnTimeout(false, MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS)
+        return region.scheduler()
+                .completeOnTimeout(written, false, MAX_WAIT)
                 .whenComplete(
                         (unused, unused2) -> region.stateMachine().removeExpiryObserver(observer));
     }

@@ -20,13 +20,11 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.PinnedView;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -37,8 +35,7 @@ final class SnapshotViews {
     private static final int MAX_VIEWS = 64;
 
     /** Releases the view of a node that has failed, or that now reads from another leader. */
-    private static final Executor IDLE_CHECK =
-            CompletableFuture.delayedExecutor(1, TimeUnit.MINUTES);
+    private static final Duration IDLE_CHECK_INTERVAL = Duration.ofMinutes(1);
 
     private static final Permissions READ_ALL =
             new Permissions(
@@ -95,9 +92,9 @@ final class SnapshotViews {
                     new MvccReader(data.extensions(), layout)
                             .state(engine.applyState(region.id()).versionBase());
             MvccReader.checkNotImporting(state);
-            long id = ThreadLocalRandom.current().nextLong();
+            long id = region.scheduler().random().nextLong();
             views.put(id, new View(data, state, new AtomicBoolean(true)));
-            closeWhenIdle(id);
+            closeWhenIdle(id, region.scheduler().delayedExecutor(IDLE_CHECK_INTERVAL));
             response.setRevision(state.getRevision())
                     .getSnapshotPageBuilder()
                     .getNextBuilder()
@@ -109,10 +106,10 @@ final class SnapshotViews {
         }
     }
 
-    private void closeWhenIdle(long id) {
+    private void closeWhenIdle(long id, Executor nextCheck) {
         View view = views.get(id);
         if (view != null && view.wasUsed().getAndSet(false)) {
-            IDLE_CHECK.execute(() -> closeWhenIdle(id));
+            nextCheck.execute(() -> closeWhenIdle(id, nextCheck));
         } else {
             close(id);
         }

@@ -4,9 +4,9 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.net.flow.Futures;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -32,7 +32,7 @@ public final class AutoCompactor implements AutoCloseable {
                         ? Math.clamp(
                                 retention.getAgeMs() / CHECKS_PER_RETENTION, 1, MAX_INTERVAL_MILLIS)
                         : MAX_INTERVAL_MILLIS;
-        nextCheck = CompletableFuture.delayedExecutor(intervalMillis, TimeUnit.MILLISECONDS);
+        nextCheck = keySpace.scheduler().delayedExecutor(Duration.ofMillis(intervalMillis));
         check();
     }
 

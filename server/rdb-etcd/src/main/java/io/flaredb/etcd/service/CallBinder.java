@@ -4,7 +4,6 @@ import com.google.protobuf.Message;
 import com.google.protobuf.MessageLite;
 import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.memory.ResponseWriter;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.RequestContext;
@@ -13,11 +12,14 @@ import io.grpc.ServerCallHandler;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /** Binds asynchronous methods to gRPC, with the store's limit on unsent responses. Thread-safe. */
-public record CallBinder(EventLoops loops, ResponseMemoryBudget budget, EtcdRequestLimits limits) {
+public record CallBinder(
+        Supplier<Executor> currentLoop, ResponseMemoryBudget budget, EtcdRequestLimits limits) {
 
     /** Each chunk of a large response costs two thread switches. */
     private static final int CHUNK_BYTES = 512 << 10;
@@ -60,7 +62,7 @@ public record CallBinder(EventLoops loops, ResponseMemoryBudget budget, EtcdRequ
         return ServerCalls.asyncUnaryCall((request, observer) -> {
             var call =
                     new UnaryResponder<>(
-                            (ServerCallStreamObserver<R>) observer, loops.current(), budget, "");
+                            (ServerCallStreamObserver<R>) observer, currentLoop.get(), budget, "");
             BiConsumer<T, UnaryResponder<R>> sender = senders.apply(request);
             Futures.started(() -> method.call(limits.checkSize(request), call))
                     .whenComplete((response, error) -> {

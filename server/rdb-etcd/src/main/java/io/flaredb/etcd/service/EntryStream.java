@@ -10,13 +10,14 @@ import io.flaredb.etcd.proto.EntryPage;
 import io.flaredb.etcd.proto.EntryPageRequest;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.net.flow.Deadline;
-import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 
@@ -27,6 +28,8 @@ import org.jspecify.annotations.Nullable;
 final class EntryStream extends InputStream {
     /** A page exists as objects and encoded while it is built. */
     private static final int PAGE_COPIES = 2;
+
+    private static final Duration RETRY_DELAY = Duration.ofMillis(20);
 
     /**
      * A page has its memory, and need not wait for the transport. It has no deadline, so it fails
@@ -134,7 +137,9 @@ final class EntryStream extends InputStream {
                         || !(isUnavailable || EtcdError.TOO_MANY_REQUESTS.isCauseOf(e))) {
                     throw e;
                 }
-                Futures.poll(() -> true).join();
+                keySpace.scheduler()
+                        .completeOnTimeout(new CompletableFuture<>(), true, RETRY_DELAY)
+                        .join();
                 if (isUnavailable && !list.getRange().getSerializable()) {
                     // Waits without the memory.
                     keySpace.state(LongRequestContext.of(context)).join();

@@ -13,7 +13,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Serves etcd's {@code Cluster} service. The members are the nodes that serve the key space,
@@ -62,11 +61,8 @@ public final class EtcdClusterService implements BindableService {
     /** Needs neither credentials nor a quorum, because clients use it to find a working node. */
     private CompletableFuture<MemberListResponse> list(
             MemberListRequest request, RequestContext context) {
-        return store.node()
-                .services()
-                .refresh()
-                .orTimeout(KeySpaceClient.REFRESH_MILLIS, TimeUnit.MILLISECONDS)
-                .handle((unused, unused2) -> store.node().services().offersOf(serviceName))
+        return keySpace.awaitRefresh(store.node().services().refresh())
+                .thenApply(unused -> store.node().services().offersOf(serviceName))
                 .thenCombine(keySpace.currentHeader(), this::responseOf);
     }
 

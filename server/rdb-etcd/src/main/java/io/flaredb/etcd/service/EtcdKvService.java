@@ -17,18 +17,17 @@ import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /** Serves etcd's {@code KV} service. Thread-safe. */
 public final class EtcdKvService implements BindableService {
-    private static final Executor SWEEP_POLL =
-            CompletableFuture.delayedExecutor(20, TimeUnit.MILLISECONDS);
+    private static final Duration SWEEP_POLL_INTERVAL = Duration.ofMillis(20);
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
@@ -36,6 +35,10 @@ public final class EtcdKvService implements BindableService {
     public EtcdKvService(KeySpaceClient keySpace, CallBinder binder) {
         this.keySpace = keySpace;
         this.binder = binder;
+    }
+
+    public TaskScheduler scheduler() {
+        return keySpace.scheduler();
     }
 
     @Override
@@ -125,7 +128,9 @@ public final class EtcdKvService implements BindableService {
                             || state.getSweepRevision() > revision) {
                         then.run();
                     } else {
-                        SWEEP_POLL.execute(() -> awaitSweep(revision, context, then));
+                        scheduler()
+                                .delayedExecutor(SWEEP_POLL_INTERVAL)
+                                .execute(() -> awaitSweep(revision, context, then));
                     }
                 });
     }

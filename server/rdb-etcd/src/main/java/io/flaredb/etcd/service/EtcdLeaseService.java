@@ -19,7 +19,6 @@ import io.grpc.ServerServiceDefinition;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ThreadLocalRandom;
 
 /** Serves etcd's {@code Lease} service. Thread-safe. */
 public final class EtcdLeaseService implements BindableService {
@@ -44,7 +43,7 @@ public final class EtcdLeaseService implements BindableService {
                                 new KeepAliveStream(
                                         keySpace,
                                         (ServerCallStreamObserver<LeaseKeepAliveResponse>) observer,
-                                        binder.loops().current())))
+                                        binder.currentLoop().get())))
                 .build();
     }
 
@@ -53,7 +52,7 @@ public final class EtcdLeaseService implements BindableService {
         long id =
                 request.getID() != 0
                         ? request.getID()
-                        : ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
+                        : keySpace.scheduler().random().nextLong(1, Long.MAX_VALUE);
         var grant = LeaseGrantRequest.newBuilder().setID(id).setTTL(request.getTTL());
         return keySpace.execute(KeySpaceRequest.newBuilder().setLeaseGrant(grant).build(), context)
                 .thenApply(response ->

@@ -22,6 +22,7 @@ import java.nio.channels.ClosedByInterruptException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -61,12 +62,12 @@ public final class EtcdSnapshotSender
     public void invoke(SnapshotRequest request, StreamObserver<SnapshotResponse> observer) {
         var call = (ServerCallStreamObserver<SnapshotResponse>) observer;
         Transfer transfer = new Transfer(call, CallerIdentity.current());
-        Thread thread = Thread.ofVirtual().name("etcd-snapshot").unstarted(transfer);
+        FutureTask<Boolean> task = new FutureTask<>(transfer, true);
         call.setOnReadyThreshold(UNSENT_BYTES);
         call.setOnReadyHandler(transfer.readySignals::release);
-        call.setOnCancelHandler(thread::interrupt);
-        call.setOnCloseHandler(thread::interrupt);
-        thread.start();
+        call.setOnCancelHandler(() -> task.cancel(true));
+        call.setOnCloseHandler(() -> task.cancel(true));
+        keySpace.scheduler().virtualThreads("etcd-snapshot").execute(task);
     }
 
     /** The file is unlinked at once. Until then, another call must not empty the directory. */

@@ -19,6 +19,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -29,7 +30,6 @@ import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -45,7 +45,7 @@ public final class KeySpaceClient {
     public static final RequestContext AS_NODE = () -> CallerIdentity.NODE;
 
     /** How long a method that needs no quorum waits for one. Patroni waits for at least 1 s. */
-    static final long REFRESH_MILLIS = 500;
+    static final Duration REFRESH_TIMEOUT = Duration.ofMillis(500);
 
     private static final RequestContext REFRESH = asNode(Duration.ofSeconds(2));
     private static final KeySpaceRequest STATE =
@@ -95,6 +95,10 @@ public final class KeySpaceClient {
         return limits;
     }
 
+    public TaskScheduler scheduler() {
+        return node.scheduler();
+    }
+
     public Namespace namespace() {
         return namespace;
     }
@@ -105,11 +109,18 @@ public final class KeySpaceClient {
      * fails.
      */
     public CompletableFuture<ResponseHeader> currentHeader() {
-        return CompletableFuture.allOf(
-                        refreshWith(() -> readReplica(STATE, REFRESH)),
-                        refreshWith(() -> execute(STATE, REFRESH)))
-                .orTimeout(REFRESH_MILLIS, TimeUnit.MILLISECONDS)
-                .handle((unused, unused2) -> header(refreshedRevision.get()));
+        return awaitRefresh(
+                        CompletableFuture.allOf(
+                                refreshWith(() -> readReplica(STATE, REFRESH)),
+                                refreshWith(() -> execute(STATE, REFRESH))))
+                .thenApply(unused -> header(refreshedRevision.get()));
+    }
+
+    /** Completes normally when a refresh has ended, or after {@link #REFRESH_TIMEOUT}. */
+    CompletableFuture<?> awaitRefresh(CompletableFuture<?> refresh) {
+        return scheduler()
+                .completeOnTimeout(
+                        refresh.handle((unused, unused2) -> true), false, REFRESH_TIMEOUT);
     }
 
     private CompletableFuture<?> refreshWith(Supplier<CompletableFuture<KeySpaceResponse>> read) {

@@ -54,9 +54,6 @@ public final class KvResponse<R extends Message> {
     /** The objects of an operation that has not been sent yet. */
     private static final int OPERATION_BYTES = 1 << 10;
 
-    private static final Executor THREADS =
-            task -> Thread.ofVirtual().name("etcd-response").start(task);
-
     /** Consecutive parts of a serialized message. */
     private static final class Encoding {
         final List<InputStream> parts = new ArrayList<>();
@@ -92,6 +89,7 @@ public final class KvResponse<R extends Message> {
     }
 
     private final KeySpaceClient keySpace;
+    private final Executor threads;
     private final PageMemory memory;
     private final RequestContext context;
     private final List<DeferredEntries> deferred;
@@ -116,6 +114,7 @@ public final class KvResponse<R extends Message> {
         this.hold = source.getHold();
         this.isOfWrite = isOfWrite;
         this.keySpace = keySpace;
+        this.threads = keySpace.scheduler().virtualThreads("etcd-response");
         this.memory = memory;
         this.context = context;
     }
@@ -136,7 +135,7 @@ public final class KvResponse<R extends Message> {
                         release();
                     }
                 },
-                THREADS);
+                threads);
     }
 
     /**
@@ -151,7 +150,7 @@ public final class KvResponse<R extends Message> {
                 chunkBytes
                         + COPIES * ((long) requestBytes + message.getSerializedSize())
                         + (long) OPERATION_BYTES * operationsOf(message))) {
-            THREADS.execute(() -> {
+            threads.execute(() -> {
                 try {
                     writer.finish(writeTo(writer, chunkBytes));
                 } catch (RejectedExecutionException ignored) {

@@ -12,9 +12,6 @@ import io.grpc.ServerInterceptor;
 import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -34,8 +31,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     /** Counting probes instead of time keeps a pause of this process from ending streams. */
     private static final int MAX_PROBES_SINCE_SUCCESS = 6;
 
-    private static final Executor NEXT_PROBE =
-            CompletableFuture.delayedExecutor(500, TimeUnit.MILLISECONDS);
+    private static final Duration PROBE_INTERVAL = Duration.ofMillis(500);
     private static final RequestContext PROBE = KeySpaceClient.asNode(Duration.ofSeconds(3));
 
     private final KeySpaceClient keySpace;
@@ -68,7 +64,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
             return all.interceptCall(call, headers, next);
         }
         if (probing.compareAndSet(false, true)) {
-            NEXT_PROBE.execute(this::probe);
+            keySpace.scheduler().delayedExecutor(PROBE_INTERVAL).execute(this::probe);
         }
         if (isLeaderless()) {
             call.close(EtcdError.NO_LEADER.status(), new Metadata());
@@ -86,7 +82,7 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         if (closed) {
             return;
         }
-        NEXT_PROBE.execute(this::probe);
+        keySpace.scheduler().delayedExecutor(PROBE_INTERVAL).execute(this::probe);
         // A leader that applies a large write serves no reads meanwhile.
         if ((needingLeader.isEmpty() && !isLeaderless()) || keySpace.knowsLeader()) {
             probesSinceSuccess.set(0);

@@ -16,7 +16,6 @@ import io.flaredb.server.watch.StreamScheduler;
 import io.flaredb.server.watch.WatchLoop;
 import io.flaredb.server.watch.WatchResources;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -48,7 +47,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     private final HistoryFeed feed;
     private final StreamScheduler<EtcdWatchStream> scheduler;
 
-    private final Set<EtcdWatchStream> streams = new HashSet<>();
+    private final Set<EtcdWatchStream> streams = new LinkedHashSet<>();
 
     private final SequencedSet<EtcdWatchStream> waitingForHistory = new LinkedHashSet<>();
 
@@ -59,7 +58,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     private final SequencedMap<EtcdWatchStream, Long> assembling = new LinkedHashMap<>();
 
     private long assembledBytes;
-    private long intervalStartNanos = System.nanoTime();
+    private long intervalStartNanos;
 
     public EtcdWatchDispatcher(
             KeySpaceClient keySpace, WatchResources resources, EtcdWatchLimits limits) {
@@ -67,10 +66,12 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.resources = resources;
         this.limits = limits;
         this.loop = new WatchLoop(resources.scheduler(), this::runRound);
+        this.intervalStartNanos = keySpace.scheduler().nanoTime();
         this.scheduler = new StreamScheduler<>(resources);
         this.catchUp = new CatchUpReader<>(resources, this::load);
         this.largeRevisions =
-                new LargeRevisionMemory(limits.maxRevisionBytes(), resources, this::schedule);
+                new LargeRevisionMemory(
+                        limits.maxRevisionBytes(), resources, keySpace.scheduler(), this::schedule);
         this.history = new HistoryClient(keySpace, loop, this::onHistoryRead);
         this.feed = new HistoryFeed(history, limits, this::onHistoryRead);
     }
@@ -123,7 +124,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     }
 
     private long runRound() {
-        long now = System.nanoTime();
+        long now = keySpace.scheduler().nanoTime();
         scheduler.resetStalled(EtcdWatchStream::reset);
         largeRevisions.resetStalled();
         if (now - intervalStartNanos >= limits.progressInterval().toNanos()) {
@@ -256,7 +257,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
             List.copyOf(streams).forEach(EtcdWatchStream::release);
             released.complete(true);
         });
-        released.completeOnTimeout(false, STOP_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS).join();
+        keySpace.scheduler().completeOnTimeout(released, false, STOP_TIMEOUT).join();
         loop.close(STOP_TIMEOUT);
     }
 }

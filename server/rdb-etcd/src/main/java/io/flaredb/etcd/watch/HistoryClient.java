@@ -10,7 +10,6 @@ import io.flaredb.server.request.RequestContext;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -25,7 +24,7 @@ final class HistoryClient {
     private static final Logger LOG = LoggerFactory.getLogger(HistoryClient.class);
 
     private static final RequestContext CONTEXT = KeySpaceClient.asNode(Duration.ofSeconds(5));
-    private static final long RETRY_DELAY_MILLIS = 100;
+    private static final Duration RETRY_DELAY = Duration.ofMillis(100);
 
     private final KeySpaceClient keySpace;
     private final Executor loop;
@@ -41,8 +40,7 @@ final class HistoryClient {
         this.onState = onState;
         this.keySpace = keySpace;
         this.loop = loop;
-        this.afterBackoff =
-                CompletableFuture.delayedExecutor(RETRY_DELAY_MILLIS, TimeUnit.MILLISECONDS, loop);
+        this.afterBackoff = keySpace.scheduler().delayedExecutor(RETRY_DELAY);
     }
 
     /** Reads the state linearizably, and retries until it succeeds. Callers share reads. */
@@ -98,7 +96,7 @@ final class HistoryClient {
                                         "a read for the watchers of the {} failed",
                                         keySpace.namespace(),
                                         error);
-                                afterBackoff.execute(onFailure);
+                                afterBackoff.execute(() -> loop.execute(onFailure));
                             }
                         });
     }

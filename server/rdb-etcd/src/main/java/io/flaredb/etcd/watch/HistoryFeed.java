@@ -8,7 +8,7 @@ import io.flaredb.etcd.proto.HistoryRequest;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.server.watch.RangeIndex;
 import io.flaredb.server.watch.SharedPage;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
@@ -23,7 +23,7 @@ final class HistoryFeed {
     private final HistoryClient client;
     private final EtcdWatchLimits limits;
     private final Runnable onAdvance;
-    private final Set<EtcdWatcher> watchers = new HashSet<>();
+    private final Set<EtcdWatcher> watchers = new LinkedHashSet<>();
     private final RangeIndex<EtcdWatcher> index = new RangeIndex<>();
     private final NavigableMap<ChangePosition, SharedPage.Item<ChangePosition, Event>> cache =
             new TreeMap<>();

@@ -2,8 +2,8 @@ package io.flaredb.etcd.watch;
 
 import com.google.common.collect.Iterables;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.watch.WatchResources;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.Map;
@@ -33,10 +33,11 @@ final class LargeRevisionMemory {
 
     private final long maxBytes;
     private final WatchResources resources;
+    private final TaskScheduler scheduler;
     private final Consumer<EtcdWatchStream> schedule;
     // The oldest first.
     private final SequencedMap<EtcdWatchStream, Long> sizes = new LinkedHashMap<>();
-    private final Map<EtcdWatchStream, Long> sendDeadlineNanos = new HashMap<>();
+    private final Map<EtcdWatchStream, Long> sendDeadlineNanos = new LinkedHashMap<>();
     private final SequencedSet<EtcdWatchStream> waiting = new LinkedHashSet<>();
     private final LargeRequestMemory.Reservation total =
             LargeRequestMemory.OF_PROCESS.newReservation();
@@ -45,9 +46,13 @@ final class LargeRevisionMemory {
     private @Nullable Oversized oversized;
 
     LargeRevisionMemory(
-            long maxBytes, WatchResources resources, Consumer<EtcdWatchStream> schedule) {
+            long maxBytes,
+            WatchResources resources,
+            TaskScheduler scheduler,
+            Consumer<EtcdWatchStream> schedule) {
         this.maxBytes = maxBytes;
         this.resources = resources;
+        this.scheduler = scheduler;
         this.schedule = schedule;
     }
 
@@ -87,7 +92,8 @@ final class LargeRevisionMemory {
     void onSending(EtcdWatchStream stream) {
         long timeouts = 1 + sizeOf(stream) / BYTES_PER_STALL_TIMEOUT;
         sendDeadlineNanos.put(
-                stream, System.nanoTime() + timeouts * resources.limits().stallTimeout().toNanos());
+                stream,
+                scheduler.nanoTime() + timeouts * resources.limits().stallTimeout().toNanos());
         if (sendDeadlineNanos.size() == sizes.size()) {
             wakeAll();
         }
@@ -103,8 +109,8 @@ final class LargeRevisionMemory {
             return;
         }
         long unsentBytes = sendDeadlineNanos.keySet().stream().mapToLong(this::sizeOf).sum();
-        for (var sending : Map.copyOf(sendDeadlineNanos).entrySet()) {
-            if (unsentBytes > maxBytes && System.nanoTime() - sending.getValue() >= 0) {
+        for (var sending : new LinkedHashMap<>(sendDeadlineNanos).entrySet()) {
+            if (unsentBytes > maxBytes && scheduler.nanoTime() - sending.getValue() >= 0) {
                 unsentBytes -= sizeOf(sending.getKey());
                 resources.metrics().resets().increment();
                 sending.getKey().reset();

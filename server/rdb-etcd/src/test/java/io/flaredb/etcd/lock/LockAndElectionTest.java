@@ -114,8 +114,9 @@ class LockAndElectionTest {
         StoreServer store = keySpace.cluster().store();
         var client =
                 new KeySpaceClient(store.node(), EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
+        var loops = new EventLoops();
         var binder =
-                new CallBinder(new EventLoops(), store.responseBudget(), EtcdRequestLimits.DEFAULT);
+                new CallBinder(loops::current, store.responseBudget(), EtcdRequestLimits.DEFAULT);
         var holder = result(lock(keySpace.channel(), "limit", 0x30));
         try (var watches =
                         new EtcdWatchDispatcher(
@@ -137,7 +138,7 @@ class LockAndElectionTest {
                                         new EtcdLockService(runner),
                                         new EtcdElectionService(runner)),
                                 Duration.ofSeconds(1),
-                                binder.loops())) {
+                                loops)) {
             ManagedChannel channel = TestKeySpace.connect(server.address());
             var waiter = lock(channel, "limit", 0x31);
 
@@ -238,7 +239,7 @@ class LockAndElectionTest {
     private static RecipeCall newCall(EtcdWatchDispatcher watches) {
         var binder =
                 new CallBinder(
-                        new EventLoops(),
+                        new EventLoops()::current,
                         keySpace.cluster().store().responseBudget(),
                         EtcdRequestLimits.DEFAULT);
         return new RecipeCall(

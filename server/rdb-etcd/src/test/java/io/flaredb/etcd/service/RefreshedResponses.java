@@ -9,7 +9,7 @@ import java.util.function.Supplier;
 
 /**
  * Calls the methods that respond with older data if the leader needs more than {@link
- * KeySpaceClient#REFRESH_MILLIS}.
+ * KeySpaceClient#REFRESH_TIMEOUT}.
  */
 final class RefreshedResponses {
     private RefreshedResponses() {}
@@ -23,7 +23,7 @@ final class RefreshedResponses {
                             return Optional.of(call.get())
                                     .filter(unused ->
                                             time.elapsed().toMillis()
-                                                    < KeySpaceClient.REFRESH_MILLIS);
+                                                    < KeySpaceClient.REFRESH_TIMEOUT.toMillis());
                         },
                         Optional::isPresent)
                 .orElseThrow();

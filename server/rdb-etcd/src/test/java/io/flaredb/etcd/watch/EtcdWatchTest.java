@@ -1,6 +1,5 @@
 package io.flaredb.etcd.watch;
 
-import io.flaredb.rpc.time.TaskScheduler;
 import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.flaredb.etcd.EtcdRequests.delete;
 import static io.flaredb.etcd.EtcdRequests.put;
@@ -37,6 +36,7 @@ import io.flaredb.pd.PdOptions;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;

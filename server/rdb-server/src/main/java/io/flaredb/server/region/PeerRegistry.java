@@ -158,6 +158,7 @@ public final class PeerRegistry {
 
     RegionPeer newPeer(Region descriptor, Peer self) {
         return new RegionPeer(
+                loop.scheduler(),
                 engine,
                 descriptor,
                 self,

@@ -15,6 +15,7 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.raft.group.ReadIndexBatcher;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.SnapshotPins;
 import io.flaredb.server.clock.ElapsedClock;
@@ -38,6 +39,7 @@ public final class RegionPeer {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
     private static final Duration RESTORING_BACKOFF = Duration.ofMillis(100);
 
+    private final TaskScheduler scheduler;
     private final StorageEngine engine;
     private final RegionId id;
     private final RequestCounts requestCounts = new RequestCounts();
@@ -65,6 +67,7 @@ public final class RegionPeer {
      * @param onChange called when the replica has another range, merge phase or membership
      */
     RegionPeer(
+            TaskScheduler scheduler,
             StorageEngine engine,
             Region descriptor,
             Peer self,
@@ -73,6 +76,7 @@ public final class RegionPeer {
             HistoryRetention historyRetention,
             SessionCache sessionCache,
             Consumer<RegionPeer> onChange) {
+        this.scheduler = scheduler;
         this.engine = engine;
         this.id = new RegionId(descriptor.getId());
         this.metadata = new ReplicaMetadata(engine, this, descriptor, onChange);
@@ -89,6 +93,10 @@ public final class RegionPeer {
 
     public RegionId id() {
         return id;
+    }
+
+    public TaskScheduler scheduler() {
+        return scheduler;
     }
 
     public RequestCounts requestCounts() {

@@ -17,6 +17,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ExpensiveWriteLimiter;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.extension.ExtensionCall;
@@ -48,12 +49,16 @@ final class ExtensionOperations {
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
     private final RegionRouter router;
-    private final ExpensiveWriteLimiter expensiveWrites =
-            new ExpensiveWriteLimiter(System::nanoTime);
+    private final ExpensiveWriteLimiter expensiveWrites;
     private final Map<String, StoreExtension> byType =
             Maps.uniqueIndex(StoreExtension.loadAll(), StoreExtension::type);
 
-    ExtensionOperations(StorageEngine engine, KvAuthorizer authorizer, RegionRouter router) {
+    ExtensionOperations(
+            StorageEngine engine,
+            KvAuthorizer authorizer,
+            RegionRouter router,
+            TaskScheduler scheduler) {
+        this.expensiveWrites = new ExpensiveWriteLimiter(scheduler::nanoTime);
         this.engine = engine;
         this.authorizer = authorizer;
         this.router = router;

@@ -129,7 +129,8 @@ public final class KvHandler {
         new RestoreOperations(engine, authorizer, environment.meterRegistry()).addTo(operations);
         new TransactionOperations(transactions, authorizer).addTo(operations);
         new SnapshotOperations(snapshots, snapshotSteps, authorizer).addTo(operations);
-        new ExtensionOperations(engine, authorizer, router).addTo(operations);
+        new ExtensionOperations(engine, authorizer, router, environment.scheduler())
+                .addTo(operations);
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),

@@ -1,15 +1,15 @@
 package io.flaredb.server.watch;
 
-import io.flaredb.rpc.time.CoalescingTrigger;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ScheduledFuture;
-import io.flaredb.rpc.time.TaskScheduler;
-import java.util.concurrent.TimeUnit;
 import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.rpc.time.CoalescingTrigger;
+import io.flaredb.rpc.time.TaskScheduler;
 import java.time.Duration;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;

@@ -54,6 +54,7 @@ class RegionPeerTest {
         engine = StorageEngine.open(dataDir, StorageOptions.defaults(), ProcessRole.STORE);
         peer =
                 new RegionPeer(
+                        TaskScheduler.SYSTEM,
                         engine,
                         FROM_B_TO_D,
                         FROM_B_TO_D.getPeers(0),

@@ -1,12 +1,14 @@
 package io.flaredb.it.simulation.world;
 
 import io.flaredb.rpc.time.TaskScheduler;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -115,6 +117,18 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
     }
 
     @Override
+    public Executor delayedExecutor(Duration delay) {
+        return task -> after(delay.toNanos(), task);
+    }
+
+    @Override
+    public <T> CompletableFuture<T> completeOnTimeout(
+            CompletableFuture<T> future, T value, Duration timeout) {
+        after(timeout.toNanos(), () -> future.complete(value));
+        return future;
+    }
+
+    @Override
     public SimulatedThread newSerialExecutor(String name) {
         SimulatedThread thread = new SimulatedThread(this, name);
         threads.put(name, thread);
@@ -134,7 +148,10 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public Executor virtualThreads(String name) {
-        return steps(name + " task");
+        // Only the etcd services wait for futures. Other tasks need the thread-local observers.
+        return name.startsWith("etcd-")
+                ? Coroutines.on(steps(name + " task"))
+                : steps(name + " task");
     }
 
     @Override
