@@ -49,7 +49,7 @@ abstract class SimulatedWorkload {
     /** Checks the history after the final reads. */
     abstract void check();
 
-    final void start(int clients) {
+    void start(int clients) {
         for (int i = 0; i < clients; i++) {
             repeat(new SimulatedClient(cluster, process));
         }
@@ -83,12 +83,17 @@ abstract class SimulatedWorkload {
         });
     }
 
-    final void stop() {
+    void stop() {
         stopped = true;
     }
 
+    /** Describes what the cluster must still do for the clients, apart from their operations. */
+    List<String> pending() {
+        return List.of();
+    }
+
     final boolean isIdle() {
-        return active == 0;
+        return active == 0 && pending().isEmpty();
     }
 
     final void startFinalReads() {

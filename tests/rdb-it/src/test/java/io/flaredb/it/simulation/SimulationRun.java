@@ -27,7 +27,11 @@ final class SimulationRun {
 
     /** A seed runs one or a few of these. */
     private static final List<Function<SimulatedCluster, SimulatedWorkload>> WORKLOADS =
-            List.of(SimulatedTransactions::new, SimulatedRegisters::new, SimulatedExpiry::new);
+            List.of(
+                    SimulatedTransactions::new,
+                    SimulatedRegisters::new,
+                    SimulatedExpiry::new,
+                    SimulatedEtcd::new);
 
     private SimulationRun() {}
 
@@ -109,6 +113,7 @@ final class SimulationRun {
             }
         }
         cluster.traceReplicas();
+        workloads.forEach(each -> each.pending().forEach(each::trace));
         world.fail(
                 "no recovery within "
                         + RECOVERY_SECONDS

@@ -4,6 +4,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.ApplyState;
@@ -27,10 +28,10 @@ final class ApplyChecker implements SimulatedHost.ApplyListener {
 
     @Override
     public void onApplied(RegionId region, long index, Object result, ApplyState after) {
-        Object first = results.putIfAbsent(new Position(region, index), result);
+        Object first = results.putIfAbsent(new Position(region, index), withoutDetails(result));
         if (first == null) {
             count(result);
-        } else if (!first.equals(result)) {
+        } else if (!first.equals(withoutDetails(result))) {
             world.fail(
                     "entry %d of region %s has the results %s and %s"
                             .formatted(index, region, first, result));
@@ -43,6 +44,17 @@ final class ApplyChecker implements SimulatedHost.ApplyListener {
                 onRangeChanged(region, before, after);
             }
         }
+    }
+
+    /** The details of an extension's result depend on the size of the replica's batch. */
+    private static Object withoutDetails(Object result) {
+        return switch (result) {
+            case ApplyResult.Batch(var parts) ->
+                    parts.stream().map(ApplyChecker::withoutDetails).toList();
+            case ApplyResult.Completed(DedupResult.Applied(CommandResult.Opaque opaque)) ->
+                    opaque.retained();
+            default -> result;
+        };
     }
 
     private void count(Object result) {

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.spi.CrossRegionException;
@@ -32,6 +33,7 @@ import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.storage.RegionId;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
@@ -40,7 +42,9 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -87,13 +91,7 @@ public final class SimulatedClient implements ClusterClient {
             Bytes key,
             @Nullable KeyRange range,
             long timeoutNanos) {
-        long sequence = ++lastSequence;
-        inFlight.add(sequence);
-        RequestId id =
-                session.toBuilder()
-                        .setSequence(sequence)
-                        .setLowestInFlight(inFlight.first())
-                        .build();
+        RequestId id = nextId();
         Q identified =
                 method.kind() == KvMethod.Kind.WRITE ? with(request, "request_id", id) : request;
         return retry(
@@ -102,7 +100,15 @@ public final class SimulatedClient implements ClusterClient {
                                 route(key)
                                         .thenCompose(
                                                 route -> attempt(method, identified, route, range)))
-                .whenComplete((unused, unused2) -> inFlight.remove(sequence));
+                .whenComplete((unused, unused2) -> inFlight.remove(id.getSequence()));
+    }
+
+    private RequestId nextId() {
+        inFlight.add(++lastSequence);
+        return session.toBuilder()
+                .setSequence(lastSequence)
+                .setLowestInFlight(inFlight.first())
+                .build();
     }
 
     private <Q, R> CompletableFuture<R> attempt(
@@ -112,6 +118,15 @@ public final class SimulatedClient implements ClusterClient {
             world.reached("transaction rerouted");
             throw new CrossRegionException(RegionRef.of(region));
         }
+        return call(method, request, route, () -> true);
+    }
+
+    /**
+     * @param accepts decides whether the store executes a copy of the request that has arrived
+     */
+    private <Q, R> CompletableFuture<R> call(
+            KvMethod<Q, R> method, Q request, Route route, BooleanSupplier accepts) {
+        Region region = route.region();
         Q routed =
                 with(
                         request,
@@ -126,7 +141,10 @@ public final class SimulatedClient implements ClusterClient {
                         process,
                         route.storeId(),
                         ATTEMPT_NANOS,
-                        node -> node.handler().executeAsNode(method, routed))
+                        node ->
+                                accepts.getAsBoolean()
+                                        ? node.handler().executeAsNode(method, routed)
+                                        : new CompletableFuture<R>())
                 .whenComplete((unused, failure) -> {
                     if (failure != null) {
                         onFailure(route, Futures.unwrap(failure));
@@ -224,11 +242,15 @@ public final class SimulatedClient implements ClusterClient {
     @Override
     public <Q, R> CompletableFuture<R> sendByKey(
             KvMethod<Q, R> method, Q request, Deadline deadline) {
+        return execute(method, request, keyOf(request), deadline.timeoutNanos());
+    }
+
+    private static Bytes keyOf(Object request) {
         Message message = (Message) request;
         var key =
                 (ByteString)
                         message.getField(message.getDescriptorForType().findFieldByName("key"));
-        return execute(method, request, Bytes.wrap(key.toByteArray()), deadline.timeoutNanos());
+        return Bytes.wrap(key.toByteArray());
     }
 
     @Override
@@ -292,8 +314,6 @@ public final class SimulatedClient implements ClusterClient {
     @Override
     public void close() {}
 
-    // Forwarding, namespaces, leases and watches are not simulated.
-
     @Override
     public <Q, R> CompletableFuture<R> send(
             KvMethod<Q, R> method,
@@ -301,7 +321,7 @@ public final class SimulatedClient implements ClusterClient {
             RegionContext user,
             PageLimit limit,
             Deadline deadline) {
-        throw new UnsupportedOperationException();
+        return new Forwarded<>(method, request, deadline).start(null);
     }
 
     @Override
@@ -312,12 +332,115 @@ public final class SimulatedClient implements ClusterClient {
             RegionContext user,
             PageLimit limit,
             Deadline deadline) {
-        throw new UnsupportedOperationException();
+        return new Forwarded<>(method, request, deadline).start(attempt);
+    }
+
+    /**
+     * A request with one key that a store forwards. Its failure says whether it may have had an
+     * effect.
+     */
+    private final class Forwarded<Q, R> {
+        private final KvMethod<Q, R> method;
+        private final Q request;
+        private final Deadline deadline;
+        private final RequestId id = nextId();
+        private final CompletableFuture<R> result = new CompletableFuture<>();
+        private int unrejectedAttempts;
+
+        Forwarded(KvMethod<Q, R> method, Q request, Deadline deadline) {
+            this.method = method;
+            this.request = isWrite(method) ? with(request, "request_id", id) : request;
+            this.deadline = deadline;
+        }
+
+        private static boolean isWrite(KvMethod<?, ?> method) {
+            return method.kind() == KvMethod.Kind.WRITE;
+        }
+
+        CompletableFuture<R> start(@Nullable LocalAttempt<R> local) {
+            process.after(deadline.timeoutNanos(), this::giveUp);
+            if (local == null) {
+                send();
+            } else {
+                sendLocally(local);
+            }
+            return result.whenComplete((unused, unused2) -> inFlight.remove(id.getSequence()));
+        }
+
+        private void giveUp() {
+            if (!result.isDone()) {
+                result.completeExceptionally(
+                        isWrite(method) && unrejectedAttempts > 0
+                                ? new OutcomeUnknownException("timed out")
+                                : new UnavailableException("timed out"));
+            }
+        }
+
+        private void sendLocally(LocalAttempt<R> local) {
+            unrejectedAttempts++;
+            world.setRegion(new RegionId(local.regionId()));
+            CompletableFuture<Boolean> ended =
+                    Futures.started(() -> local.start(isWrite(method) ? id : null))
+                            .handle((response, failure) -> {
+                                world.checkExpected(failure);
+                                if (failure == null && method.regionError(response) == null) {
+                                    result.complete(response);
+                                } else if (failure == null) {
+                                    unrejectedAttempts--;
+                                }
+                                return true;
+                            });
+            process.completeOnTimeout(ended, true, Duration.ofNanos(ATTEMPT_NANOS))
+                    .thenRun(this::send);
+        }
+
+        private void send() {
+            if (!result.isDone()) {
+                // The timer of this request ends it before the retries give up.
+                retry(
+                                deadline.timeoutNanos() + 1,
+                                () -> route(keyOf(request)).thenCompose(this::attempt))
+                        .thenAccept(result::complete);
+            }
+        }
+
+        /** A stream never duplicates a request, so a rejected attempt has no later effect. */
+        private CompletableFuture<R> attempt(Route route) {
+            if (deadline.isCancelled()) {
+                giveUp();
+            }
+            if (result.isDone()) {
+                return CompletableFuture.failedFuture(
+                        new TimeoutException("the caller has given up"));
+            }
+            unrejectedAttempts++;
+            Route target =
+                    method.context(request).getStaleRead()
+                            ? new Route(
+                                    route.region(),
+                                    world.pick(route.region().getPeersList()).getStoreId())
+                            : route;
+            AtomicBoolean hasArrived = new AtomicBoolean();
+            return call(method, request, target, () -> !hasArrived.getAndSet(true))
+                    .whenComplete((unused, failure) -> {
+                        if (failure != null && Futures.unwrap(failure) instanceof RegionException) {
+                            unrejectedAttempts--;
+                        }
+                    });
+        }
     }
 
     @Override
     public CompletableFuture<?> split(Bytes key, Deadline deadline) {
-        throw new UnsupportedOperationException();
+        routes.clear();
+        return route(key)
+                .thenCompose(route ->
+                        cluster.call(
+                                "split",
+                                process,
+                                route.storeId(),
+                                deadline.timeoutNanos(),
+                                node -> node.rangeChanges().split(node.regionOf(key), key, false)));
     }
 
     @Override

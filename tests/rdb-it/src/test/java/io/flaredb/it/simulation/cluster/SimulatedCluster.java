@@ -6,6 +6,7 @@ import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.kv.extension.ExtensionExecutors;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreNode;
@@ -136,6 +137,7 @@ public final class SimulatedCluster implements AutoCloseable {
 
     @Override
     public void close() {
+        ExtensionExecutors.INTERCEPTOR.remove();
         stores.forEach(store -> store.node().engine().close());
     }
 }

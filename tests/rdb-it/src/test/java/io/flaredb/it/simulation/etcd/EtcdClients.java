@@ -1,0 +1,192 @@
+package io.flaredb.it.simulation.etcd;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.kv.extension.ExtensionExecutors;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/** The clients of one key space. Each seed has its own mix of requests, watches and snapshots. */
+public final class EtcdClients {
+    private final World world;
+    private final KeySpaceModel model;
+    private final EtcdEndpoints endpoints;
+    private final RequestGenerator generator;
+    private final RequestClient requests;
+    private final SnapshotClient snapshots;
+    private final List<WatchClient> watches = new ArrayList<>();
+    private final List<Supplier<CompletableFuture<?>>> operations = new ArrayList<>();
+    private final int maxConcurrent;
+    private boolean stopped;
+
+    /**
+     * @param keys in ascending order
+     */
+    public EtcdClients(SimulatedCluster cluster, List<ByteString> keys) {
+        world = cluster.world;
+        model = new KeySpaceModel(world);
+        var stateMachine = new ObservedStateMachine(world, model);
+        ExtensionExecutors.INTERCEPTOR.set(unused -> stateMachine);
+        endpoints = new EtcdEndpoints(cluster);
+        boolean usesLeases = world.chance(0.6);
+        generator = new RequestGenerator(world, model, keys, usesLeases);
+        requests = new RequestClient(world, model, endpoints);
+        snapshots = new SnapshotClient(world, model, endpoints);
+        maxConcurrent = (int) world.between(2, 8);
+        addKvOperations();
+        if (usesLeases) {
+            addLeaseOperations();
+        }
+    }
+
+    private void addKvOperations() {
+        add(2, 10, () -> requests.write(KVGrpc.getPutMethod(), generator.put()));
+        add(0, 4, () -> requests.write(KVGrpc.getDeleteRangeMethod(), generator.deletion()));
+        add(0, 10, () -> requests.write(KVGrpc.getTxnMethod(), generator.txn()));
+        add(
+                1,
+                8,
+                () ->
+                        requests.range(
+                                generator.range().setSerializable(world.chance(0.25)).build()));
+        add(
+                0,
+                2,
+                () ->
+                        requests.write(
+                                KVGrpc.getCompactMethod(),
+                                CompactionRequest.newBuilder()
+                                        .setRevision(generator.revision())
+                                        .setPhysical(world.chance(0.4))
+                                        .build()));
+    }
+
+    private void addLeaseOperations() {
+        long maxTtl = world.between(3, 15);
+        add(
+                1,
+                2,
+                () ->
+                        requests.grant(
+                                LeaseGrantRequest.newBuilder()
+                                        .setID(world.chance(0.1) ? 0 : generator.anyLeaseId())
+                                        .setTTL(world.random().nextLong(1, maxTtl))
+                                        .build()));
+        add(
+                0,
+                1,
+                () ->
+                        requests.write(
+                                LeaseGrpc.getLeaseRevokeMethod(),
+                                LeaseRevokeRequest.newBuilder()
+                                        .setID(generator.leaseId())
+                                        .build()));
+        add(
+                0,
+                2,
+                () ->
+                        requests.keepAlive(
+                                Stream.generate(generator::leaseId)
+                                        .limit(world.between(1, 5))
+                                        .toList()));
+        add(
+                0,
+                2,
+                () ->
+                        requests.timeToLive(
+                                LeaseTimeToLiveRequest.newBuilder()
+                                        .setID(generator.leaseId())
+                                        .setKeys(world.chance(0.7))
+                                        .build()));
+        add(0, 1, requests::listLeases);
+    }
+
+    private void add(int minWeight, int maxWeight, Supplier<CompletableFuture<?>> operation) {
+        int weight =
+                Math.max(minWeight, world.chance(0.3) ? 0 : world.random().nextInt(maxWeight) + 1);
+        operations.addAll(Collections.nCopies(weight, operation));
+    }
+
+    /** Starts the watches and the snapshots. */
+    public void start() {
+        for (int i = world.random().nextInt(5); i > 0; i--) {
+            WatchClient watch = new WatchClient(world, model, endpoints, generator);
+            watches.add(watch);
+            watch.connect();
+            repeat(world.between(SECOND / 4, 4 * SECOND), watch::act);
+        }
+        if (world.chance(0.7)) {
+            repeat(world.between(2 * SECOND, 20 * SECOND), snapshots::saveAnywhere);
+            repeat(3 * SECOND, snapshots::rescue);
+        }
+    }
+
+    private void repeat(long maxDelayNanos, Runnable action) {
+        endpoints.process.after(
+                world.random().nextLong(maxDelayNanos),
+                () -> {
+                    if (!stopped) {
+                        action.run();
+                        repeat(maxDelayNanos, action);
+                    }
+                });
+    }
+
+    /** Sends a few requests at about the same time, so that they collide. */
+    public CompletableFuture<?> sendRequests() {
+        return CompletableFuture.allOf(
+                Stream.generate(this::sendSoon)
+                        .limit(world.between(1, maxConcurrent + 1L))
+                        .toArray(CompletableFuture<?>[]::new));
+    }
+
+    private CompletableFuture<?> sendSoon() {
+        Duration delay = Duration.ofNanos(world.between(MILLISECOND / 10, 50 * MILLISECOND));
+        return endpoints
+                .process
+                .completeOnTimeout(new CompletableFuture<>(), true, delay)
+                .thenCompose(unused -> world.pick(operations).get());
+    }
+
+    public CompletableFuture<?> readFinally(ByteString key) {
+        return requests.readFinally(key);
+    }
+
+    public void stop() {
+        stopped = true;
+    }
+
+    /** Describes what must still happen after the faults. */
+    public List<String> pending() {
+        List<String> pending = new ArrayList<>();
+        watches.forEach(watch -> pending.addAll(watch.pending()));
+        model.state()
+                .leases()
+                .keySet()
+                .forEach(id -> pending.add("the etcd lease " + id + " has not expired"));
+        if (!snapshots.isIdle()) {
+            pending.add("an etcd snapshot has not ended");
+        }
+        return pending;
+    }
+
+    /** Checks what only the complete history shows. */
+    public void check() {
+        requests.checkAtMostOnce();
+    }
+}

@@ -1,0 +1,128 @@
+package io.flaredb.it.simulation.etcd;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.proto.Retention;
+import io.flaredb.etcd.service.AutoCompactor;
+import io.flaredb.etcd.service.CallBinder;
+import io.flaredb.etcd.service.EtcdKvService;
+import io.flaredb.etcd.service.EtcdLeaseService;
+import io.flaredb.etcd.service.EtcdMaintenanceService;
+import io.flaredb.etcd.service.EtcdSnapshotSender;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.etcd.watch.EtcdWatchDispatcher;
+import io.flaredb.etcd.watch.EtcdWatchLimits;
+import io.flaredb.etcd.watch.EtcdWatchService;
+import io.flaredb.it.simulation.cluster.SimulatedClient;
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
+import io.flaredb.it.simulation.world.SimulatedProcess;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.admission.ResponseMemoryBudget;
+import io.flaredb.server.proxy.KvProxy;
+import io.flaredb.server.region.RegionPeer;
+import io.grpc.MethodDescriptor;
+import io.grpc.ServerMethodDefinition;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** The etcd services of one incarnation of a store, as {@link EtcdServer} assembles them. */
+final class EtcdPort {
+    static final Namespace NAMESPACE = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME);
+
+    final SimulatedProcess process;
+    final ScheduledExecutorService loop;
+    private final StoreNode node;
+    private final Map<String, ServerMethodDefinition<?, ?>> methods = new HashMap<>();
+
+    /**
+     * Starts the services of a store that is up.
+     *
+     * @param retention null turns automatic compaction off
+     */
+    EtcdPort(SimulatedCluster cluster, SimulatedStore store, @Nullable Retention retention) {
+        process = store.process();
+        node = store.node();
+        loop = process.newSerialExecutor("etcd-port");
+        node.handler()
+                .forwardWith(
+                        new KvProxy(
+                                new SimulatedClient(cluster, process),
+                                () -> node.identity().clusterId(),
+                                4 << 20));
+        var keySpace = new KeySpaceClient(node, NAMESPACE);
+        var binder =
+                new CallBinder(() -> loop, new ResponseMemoryBudget(64 << 20), keySpace.limits());
+        var watches =
+                new EtcdWatchDispatcher(
+                        keySpace, node.watches().resources(), watchLimits(cluster.world));
+        var snapshots =
+                new EtcdSnapshotSender(
+                        keySpace, node.engine().replicas(), AccessControl.DISABLED.audit());
+        Stream.of(
+                        new EtcdKvService(keySpace, binder),
+                        new EtcdLeaseService(keySpace, binder),
+                        new EtcdWatchService(watches),
+                        new EtcdMaintenanceService(keySpace, binder, snapshots))
+                .flatMap(service -> service.bindService().getMethods().stream())
+                .forEach(method ->
+                        methods.put(method.getMethodDescriptor().getFullMethodName(), method));
+        if (retention != null) {
+            process.execute(() -> new AutoCompactor(keySpace, retention));
+        }
+        process.after(cluster.world.between(MILLISECOND, 20 * SECOND), this::isolate);
+    }
+
+    private static EtcdWatchLimits watchLimits(World world) {
+        return new EtcdWatchLimits(
+                (int) world.limit(1, 2_000, EtcdWatchLimits.DEFAULT.pageBytes()),
+                world.limit(1, 10_000, 1 << 20),
+                64 << 20,
+                Duration.ofNanos(world.between(100 * MILLISECOND, 5 * SECOND)));
+    }
+
+    private void isolate() {
+        node.isolate(NAMESPACE, Deadline.after(Duration.ofSeconds(10)))
+                .exceptionally(unused -> {
+                    process.after(SECOND / 2, this::isolate);
+                    return null;
+                });
+    }
+
+    @SuppressWarnings("unchecked") // the name determines the types
+    <Q, R> ServerMethodDefinition<Q, R> find(MethodDescriptor<Q, R> method) {
+        return (ServerMethodDefinition<Q, R>)
+                Objects.requireNonNull(methods.get(method.getFullMethodName()));
+    }
+
+    /** Returns whether this store has a replica of the key space that knows no leader. */
+    boolean isLeaderless() {
+        return replicas().anyMatch(each -> each.state().leader() == null);
+    }
+
+    /** Returns the revision that this store's replica has applied, or 0 if it has no replica. */
+    long appliedRevision() {
+        return replicas().findAny().isEmpty()
+                ? 0
+                : new MvccReader(node.engine().extensions(), new KeySpaceLayout(NAMESPACE))
+                        .state(0)
+                        .getRevision();
+    }
+
+    private Stream<RegionPeer> replicas() {
+        return node.regions().stream().filter(each -> each.range().contains(NAMESPACE.prefix()));
+    }
+}

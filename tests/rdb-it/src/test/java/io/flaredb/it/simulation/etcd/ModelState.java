@@ -1,0 +1,48 @@
+package io.flaredb.it.simulation.etcd;
+
+import io.flaredb.etcd.proto.ResponseHeader;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The model between two log entries.
+ *
+ * @param undecided the result of a large deletion that has not found a key yet, and so has not
+ *     taken its revision
+ */
+record ModelState(
+        ModelRevision current,
+        long compactRevision,
+        SortedMap<Long, ModelLease> leases,
+        @Nullable ModelRevision undecided) {
+    static final ModelState INITIAL =
+            new ModelState(ModelRevision.FIRST, -1, new TreeMap<>(), null);
+
+    long revision() {
+        return current.number();
+    }
+
+    ResponseHeader header() {
+        return Reply.header(revision());
+    }
+
+    ModelState withCurrent(ModelRevision value) {
+        return new ModelState(value, compactRevision, leases, null);
+    }
+
+    ModelState withUndecided(ModelRevision value) {
+        return new ModelState(current, compactRevision, leases, value);
+    }
+
+    ModelState withCompactRevision(long value) {
+        return new ModelState(current, value, leases, undecided);
+    }
+
+    /** Adds a lease, or with null removes one. */
+    ModelState withLease(long id, @Nullable ModelLease lease) {
+        SortedMap<Long, ModelLease> changed = new TreeMap<>(leases);
+        changed.compute(id, (unused, unused2) -> lease);
+        return new ModelState(current, compactRevision, changed, undecided);
+    }
+}

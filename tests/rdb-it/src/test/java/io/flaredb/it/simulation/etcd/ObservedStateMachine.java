@@ -1,0 +1,120 @@
+package io.flaredb.it.simulation.etcd;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.apply.ApplyLimits;
+import io.flaredb.etcd.apply.EtcdStateMachine;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.extension.StateMachineExtension;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.RegionBounds;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
+
+/**
+ * The real state machine with the limits of a seed. It passes each command of the log to the model
+ * once.
+ */
+final class ObservedStateMachine implements StateMachineExtension {
+    /**
+     * The bounds identify the region, because the key space moves to a new log when it is split
+     * off.
+     */
+    private record Position(RegionBounds bounds, long index, int ordinal) {}
+
+    private final World world;
+    private final KeySpaceModel model;
+    private final EtcdStateMachine real;
+    private final Set<Position> executed = new HashSet<>();
+
+    ObservedStateMachine(World world, KeySpaceModel model) {
+        this.world = world;
+        this.model = model;
+        ApplyLimits normal = ApplyLimits.DEFAULT;
+        // The deletion of one key costs about 1,000 bytes.
+        boolean hasSmallWrites = world.chance(0.7);
+        ApplyLimits limits =
+                new ApplyLimits(
+                        world.limit(500, 5_000, normal.changedBytes()),
+                        normal.readBytes(),
+                        hasSmallWrites ? (int) world.between(1_000, 10_000) : normal.commandBytes(),
+                        hasSmallWrites ? (int) world.between(100, 5_000) : normal.sharedBytes(),
+                        (int) world.limit(100, 20_000, normal.responseReadBytes()),
+                        (int) world.limit(1, 20, normal.sweepChanges()),
+                        world.chance(0.8) ? (int) world.between(100, 5_000) : normal.stepBytes(),
+                        normal.leases());
+        world.trace("model", limits.toString());
+        this.real = new EtcdStateMachine(limits);
+    }
+
+    @Override
+    public String type() {
+        return real.type();
+    }
+
+    @Override
+    public Bytes restoredValue(Namespace namespace, Bytes key, Bytes value) {
+        return real.restoredValue(namespace, key, value);
+    }
+
+    @Override
+    public BatchExecutor newExecutor(StorageBatch batch) {
+        BatchExecutor executor = real.newExecutor(batch);
+        return new BatchExecutor() {
+            private final Map<Long, Integer> commandsByIndex = new HashMap<>();
+
+            @Override
+            public CommandResult.Opaque execute(long index, Command.Extension command) {
+                CommandResult.Opaque result = executor.execute(index, command);
+                int ordinal = commandsByIndex.merge(index, 1, Integer::sum);
+                if (executed.add(new Position(batch.applyState().bounds(), index, ordinal))) {
+                    onFirstExecution(batch, command, result);
+                }
+                return result;
+            }
+
+            @Override
+            public void close() {
+                executor.close();
+            }
+        };
+    }
+
+    private void onFirstExecution(
+            StorageBatch batch, Command.Extension command, CommandResult.Opaque result) {
+        if (Payloads.parse(
+                        KeySpaceResponse.parser(),
+                        ByteString.copyFrom(result.retained().unsafeArray()))
+                .getIsExpensive()) {
+            return; // the node sends the write again
+        }
+        var request =
+                Payloads.parse(
+                        KeySpaceRequest.parser(),
+                        ByteString.copyFrom(command.payload().unsafeArray()));
+        var reader = new MvccReader(batch.extensions(), new KeySpaceLayout(command.namespace()));
+        KeySpaceState stored = reader.state(batch.versionBase());
+        model.execute(request, stored, id -> reader.liveLease(id) != null);
+        if (MvccReader.hasPendingWrite(stored)) {
+            world.trace("model", "revision " + stored.getWriteRevision() + " is pending");
+            world.reached(
+                    stored.getWriteLease() == 0
+                            ? "etcd write is pending"
+                            : "etcd lease deletion is pending");
+            if (stored.getRevision() > stored.getWriteRevision()) {
+                world.reached("etcd write overtakes a pending one");
+            }
+        }
+    }
+}

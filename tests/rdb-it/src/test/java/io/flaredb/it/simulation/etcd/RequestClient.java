@@ -1,0 +1,344 @@
+package io.flaredb.it.simulation.etcd;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import com.google.protobuf.UnknownFieldSet;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrantResponse;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
+import io.flaredb.etcd.proto.LeaseLeasesRequest;
+import io.flaredb.etcd.proto.LeaseLeasesResponse;
+import io.flaredb.etcd.proto.LeaseStatus;
+import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.ResponseHeader;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.it.simulation.world.World;
+import io.grpc.MethodDescriptor;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/** Sends the requests of the KV and Lease services, and compares each reply with the model. */
+final class RequestClient {
+    /** The servers ignore this field, but log it, so that it identifies a request in the log. */
+    private static final int TAG_FIELD = 1_000;
+
+    /**
+     * A tagged write whose client has given up.
+     *
+     * @param maxExecutions 0 if the error has promised that it had no effect
+     */
+    private record Ended(Message request, KeySpaceModel.Mark sent, int maxExecutions) {}
+
+    private final World world;
+    private final KeySpaceModel model;
+    private final EtcdEndpoints endpoints;
+    private final List<Ended> ended = new ArrayList<>();
+    private final double deadlineShare;
+    private long lastNumber;
+
+    RequestClient(World world, KeySpaceModel model, EtcdEndpoints endpoints) {
+        this.world = world;
+        this.model = model;
+        this.endpoints = endpoints;
+        this.deadlineShare = world.random().nextDouble();
+    }
+
+    /** Reads a key without a deadline. Fails unless it gets a response. */
+    CompletableFuture<?> readFinally(ByteString key) {
+        var request = RangeRequest.newBuilder().setKey(key).build();
+        KeySpaceModel.Mark sent = model.mark();
+        return call(KVGrpc.getRangeMethod(), request, 0, reply -> checkRead(request, reply, sent));
+    }
+
+    CompletableFuture<?> range(RangeRequest request) {
+        return call(
+                KVGrpc.getRangeMethod(), request, (reply, sent) -> checkRead(request, reply, sent));
+    }
+
+    /** Sends a put, a deletion, a transaction, a compaction or a revocation. */
+    @SuppressWarnings("unchecked") // a builder creates the type of its message
+    <Q extends Message> CompletableFuture<?> write(
+            MethodDescriptor<Q, ? extends Message> method, Q untagged) {
+        var tag = UnknownFieldSet.Field.newBuilder().addVarint(world.nextSequence()).build();
+        Q request =
+                (Q)
+                        untagged.toBuilder()
+                                .setUnknownFields(
+                                        UnknownFieldSet.newBuilder()
+                                                .addField(TAG_FIELD, tag)
+                                                .build())
+                                .build();
+        return call(
+                method,
+                request,
+                (reply, sent) -> {
+                    ended.add(
+                            new Ended(
+                                    request,
+                                    sent,
+                                    EtcdEndpoints.REJECTIONS.contains(reply) ? 0 : 1));
+                    if (request instanceof TxnRequest
+                            && model.executionsSince(sent, request).isEmpty()) {
+                        checkRead(request, reply, sent);
+                    } else {
+                        checkExecuted(request, reply, sent);
+                    }
+                });
+    }
+
+    CompletableFuture<?> grant(LeaseGrantRequest request) {
+        return call(
+                LeaseGrpc.getLeaseGrantMethod(),
+                request,
+                (reply, sent) -> {
+                    long id =
+                            request.getID() == 0
+                                            && reply.response()
+                                                    instanceof LeaseGrantResponse response
+                                    ? response.getID()
+                                    : request.getID();
+                    checkExecuted(request.toBuilder().setID(id).build(), reply, sent);
+                });
+    }
+
+    /** Renews leases on one stream. Some requests arrive while an earlier one is in progress. */
+    CompletableFuture<?> keepAlive(List<Long> ids) {
+        record Renewal(LeaseKeepAliveRequest request, KeySpaceModel.Mark sent) {}
+        Queue<Renewal> unanswered = new ArrayDeque<>();
+        return endpoints
+                .choose()
+                .thenCompose(port -> {
+                    var call =
+                            endpoints.call(
+                                    port,
+                                    LeaseGrpc.getLeaseKeepAliveMethod(),
+                                    0,
+                                    response -> {
+                                        Renewal renewal = unanswered.remove();
+                                        endpoints.process.trace(
+                                                "renews a lease: " + Reply.of(response));
+                                        checkExecuted(
+                                                renewal.request(),
+                                                Reply.of(response),
+                                                renewal.sent());
+                                    });
+                    long delayNanos = 0;
+                    for (long id : ids) {
+                        delayNanos += world.between(MILLISECOND / 100, 100 * MILLISECOND);
+                        endpoints.process.after(
+                                delayNanos,
+                                () -> {
+                                    var request =
+                                            LeaseKeepAliveRequest.newBuilder().setID(id).build();
+                                    unanswered.add(new Renewal(request, model.mark()));
+                                    call.send(request);
+                                    call.stall(
+                                            world.chance(0.1)
+                                                    ? world.between(MILLISECOND, SECOND)
+                                                    : 0);
+                                });
+                    }
+                    endpoints.process.after(delayNanos + 1, call::halfClose);
+                    return endpoints.whenClosed(
+                            call,
+                            status -> {
+                                if (status.isOk()
+                                        ? !unanswered.isEmpty()
+                                        : !EtcdEndpoints.isTransient(Reply.of(status))) {
+                                    world.fail(
+                                            "a keep-alive stream ends with %s and %d unanswered requests"
+                                                    .formatted(status, unanswered.size()));
+                                }
+                            });
+                });
+    }
+
+    CompletableFuture<?> timeToLive(LeaseTimeToLiveRequest request) {
+        return call(
+                LeaseGrpc.getLeaseTimeToLiveMethod(),
+                request,
+                (reply, sent) -> {
+                    long ttl =
+                            reply.response() instanceof LeaseTimeToLiveResponse response
+                                    ? response.getTTL()
+                                    : 0;
+                    checkAnyOf(
+                            request,
+                            reply,
+                            model.statesSince(sent),
+                            state -> timeToLive(request, state, ttl));
+                });
+    }
+
+    /** Any remaining time below the TTL is valid, because renewals and outages extend it. */
+    private static Reply timeToLive(LeaseTimeToLiveRequest request, ModelState state, long ttl) {
+        var response =
+                LeaseTimeToLiveResponse.newBuilder()
+                        .setHeader(state.header())
+                        .setID(request.getID())
+                        .setTTL(-1);
+        ModelLease lease = state.leases().get(request.getID());
+        if (lease != null) {
+            response.setGrantedTTL(lease.ttlSeconds())
+                    .setTTL(Math.clamp(ttl, 0, lease.ttlSeconds() - 1))
+                    .addAllKeys(
+                            request.getKeys()
+                                    ? state.current().keysOfLease(request.getID())
+                                    : List.of());
+        }
+        return Reply.of(response.build());
+    }
+
+    CompletableFuture<?> listLeases() {
+        var request = LeaseLeasesRequest.getDefaultInstance();
+        return call(
+                LeaseGrpc.getLeaseLeasesMethod(),
+                request,
+                (reply, sent) ->
+                        checkAnyOf(
+                                request,
+                                reply.response() instanceof LeaseLeasesResponse response
+                                        ? leaseList(
+                                                response.getHeader(),
+                                                response.getLeasesList().stream()
+                                                        .map(LeaseStatus::getID))
+                                        : reply,
+                                model.statesSince(sent),
+                                state ->
+                                        leaseList(
+                                                state.header(), state.leases().keySet().stream())));
+    }
+
+    private static Reply leaseList(ResponseHeader header, Stream<Long> ids) {
+        var response = LeaseLeasesResponse.newBuilder().setHeader(header);
+        ids.sorted().forEach(id -> response.addLeasesBuilder().setID(id));
+        return Reply.of(response.build());
+    }
+
+    private <Q extends Message> CompletableFuture<?> call(
+            MethodDescriptor<Q, ? extends Message> method,
+            Q request,
+            BiConsumer<Reply, KeySpaceModel.Mark> check) {
+        KeySpaceModel.Mark sent = model.mark();
+        long timeoutNanos =
+                world.chance(deadlineShare) ? world.between(SECOND / 2, 20 * SECOND) : 0;
+        return call(method, request, timeoutNanos, reply -> check.accept(reply, sent));
+    }
+
+    private <Q extends Message, R extends Message> CompletableFuture<?> call(
+            MethodDescriptor<Q, R> method, Q request, long timeoutNanos, Consumer<Reply> check) {
+        String name = "#" + ++lastNumber + " " + method.getBareMethodName();
+        List<R> responses = new ArrayList<>();
+        return endpoints
+                .choose()
+                .thenCompose(port -> {
+                    endpoints.process.trace(
+                            name + " to " + port.process.host() + ": " + Reply.describe(request));
+                    var call = endpoints.call(port, method, timeoutNanos, responses::add);
+                    call.send(request);
+                    call.halfClose();
+                    return endpoints
+                            .whenClosed(
+                                    call,
+                                    status -> {
+                                        Reply reply =
+                                                status.isOk()
+                                                        ? Reply.of(responses.getFirst())
+                                                        : Reply.of(status);
+                                        endpoints.process.trace(name + " returns " + reply);
+                                        world.reached(
+                                                "etcd "
+                                                        + method.getBareMethodName()
+                                                        + " "
+                                                        + status.getCode());
+                                        check.accept(reply);
+                                    })
+                            .thenCombine(
+                                    call.closed(),
+                                    (unused, status) -> {
+                                        if (EtcdEndpoints.isTransient(Reply.of(status))) {
+                                            throw new UnavailableException(status.toString());
+                                        }
+                                        return status;
+                                    });
+                });
+    }
+
+    /** A request that has not been in the log must have changed nothing. */
+    private void checkRead(Message request, Reply reply, KeySpaceModel.Mark sent) {
+        boolean isSerializable =
+                request instanceof TxnRequest txn
+                        ? txn.getSuccessCount() + txn.getFailureCount() == 0
+                        : ((RangeRequest) request).getSerializable();
+        checkAnyOf(
+                request,
+                reply,
+                isSerializable ? model.allStates() : model.statesSince(sent),
+                state -> {
+                    ModelTxn txn = model.newTxn(state);
+                    Reply expected = txn.execute(request);
+                    return txn.result().number() == state.revision()
+                            ? expected
+                            : new Reply(null, "a log entry");
+                });
+    }
+
+    private void checkExecuted(Message request, Reply reply, KeySpaceModel.Mark sent) {
+        List<KeySpaceModel.Execution> executions = model.executionsSince(sent, request);
+        checkAnyOf(request, reply, executions, KeySpaceModel.Execution::reply);
+        // Of several equal requests, the last one was executed no earlier than that of this client.
+        executions.reversed().stream()
+                .filter(each -> each.reply().equals(reply))
+                .findFirst()
+                .map(KeySpaceModel.Execution::lease)
+                .ifPresent(lease -> lease.onAcknowledged(sent.nanos()));
+    }
+
+    private <T> void checkAnyOf(
+            Message request, Reply reply, List<T> candidates, Function<T, Reply> expected) {
+        if (!EtcdEndpoints.isTransient(reply)
+                && candidates.stream().map(expected).noneMatch(reply::equals)) {
+            world.fail(
+                    "%s {%s} returns {%s}, but the model allows %s"
+                            .formatted(
+                                    request.getDescriptorForType().getName(),
+                                    Reply.describe(request),
+                                    reply,
+                                    candidates.stream()
+                                            .map(expected)
+                                            .distinct()
+                                            .limit(3)
+                                            .toList()));
+        }
+    }
+
+    /** Checks that no write was applied twice, or after its rejection. Call it at the end. */
+    void checkAtMostOnce() {
+        for (Ended write : ended) {
+            int executions = model.executionsSince(write.sent(), write.request()).size();
+            if (executions > write.maxExecutions()) {
+                world.fail(
+                        "{%s} was executed %d times; the maximum is %d"
+                                .formatted(
+                                        Reply.describe(write.request()),
+                                        executions,
+                                        write.maxExecutions()));
+            }
+        }
+    }
+}
