@@ -208,7 +208,7 @@ public final class StoreNode implements AutoCloseable {
                         onFatal);
         this.leases =
                 new LeaseMonitor(
-                        scheduler,
+                        loop,
                         engine,
                         new LeaseLookup(this::cluster),
                         options.environment().newMetricGroup(),

@@ -1,5 +1,10 @@
 package io.flaredb.server.lease;
 
+import io.flaredb.server.control.ControlLoop;
+import java.time.Duration;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+import java.util.concurrent.Future;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -9,7 +14,6 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.logging.LogRateLimiter;
-import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.lease.AttachmentIndex.LeaseKeys;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -32,7 +36,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -42,8 +45,9 @@ import org.slf4j.LoggerFactory;
  * Deletes the keys of ended leases from one region, during one {@link LeaderTenure}. Thread-safe.
  *
  * <p>The cleaner checks each lease when its reported remaining time is over, and at least every 10
- * seconds. A virtual thread loads the index and proposes the deletions. It runs only while the
- * region has attached keys, and never waits for another region.
+ * seconds. It works in rounds, one at a time, which load the index and propose the deletions on
+ * virtual threads. Rounds run only while the region has attached keys, and never wait for another
+ * region.
  */
 final class AttachmentCleaner {
     private static final Logger log = LoggerFactory.getLogger(AttachmentCleaner.class);
@@ -61,7 +65,8 @@ final class AttachmentCleaner {
     private static final int PAGE_KEYS = 4_096;
     private static final int PAGE_BYTES = 256 * 1024;
 
-    private final TaskScheduler scheduler;
+    private final ControlLoop loop;
+    private final Executor workers;
     private final StorageEngine engine;
     private final RegionPeer region;
     private final LeaderTenure tenure;
@@ -78,20 +83,21 @@ final class AttachmentCleaner {
     /** The ended leases that the next round deletes. Guarded by this. */
     private final Map<Bytes, CompletableFuture<Void>> queued = new HashMap<>();
 
-    private @Nullable Thread waiter; // guarded by this
+    private @Nullable Future<?> nextRound; // guarded by this; null unless one is scheduled
     private boolean running; // guarded by this
     private boolean closed; // guarded by this
 
     AttachmentCleaner(
-            TaskScheduler scheduler,
+            ControlLoop loop,
             StorageEngine engine,
             LeaderTenure tenure,
             LeaseLookup lookup,
             Semaphore budgetBytes,
             Consumer<Throwable> onCorruption) {
         this.onCorruption = onCorruption;
-        this.scheduler = scheduler;
-        this.startNanos = scheduler.nanoTime();
+        this.loop = loop;
+        this.workers = loop.scheduler().virtualThreads("lease-cleanup");
+        this.startNanos = loop.scheduler().nanoTime();
         this.engine = engine;
         this.region = tenure.peer();
         this.tenure = tenure;
@@ -99,11 +105,15 @@ final class AttachmentCleaner {
         this.index = new AttachmentIndex(budgetBytes);
     }
 
-    /** Starts loading the index. The cleaner must already be receiving the region's updates. */
+    /** Starts a round. The cleaner must already be receiving the region's updates. */
     synchronized void start() {
         if (!running && !closed) {
-            scheduler.virtualThreads("lease-cleanup").execute(this::run);
+            workers.execute(this::runRound);
             running = true;
+            if (nextRound != null) {
+                nextRound.cancel(false);
+                nextRound = null;
+            }
         }
     }
 
@@ -123,7 +133,9 @@ final class AttachmentCleaner {
                     index.remove(changed.key());
                     if (changed.after() instanceof KeyExpiry.Attached(Bytes leaseId)) {
                         index.add(changed.key(), leaseId, nowMillis() + SHORT_DELAY_MILLIS);
-                        start();
+                        if (nextRound == null) {
+                            start();
+                        }
                     }
                 }
             }
@@ -143,7 +155,7 @@ final class AttachmentCleaner {
         if (!index.contains(leaseId)) {
             return deletionInFlight(leaseId);
         }
-        LockSupport.unpark(waiter);
+        start();
         return queued.computeIfAbsent(leaseId, unused -> new CompletableFuture<>());
     }
 
@@ -175,7 +187,7 @@ final class AttachmentCleaner {
         return index.keyCount();
     }
 
-    /** Releases the index and fails the waiting calls. Does not wait for the thread. Idempotent. */
+    /** Releases the index and fails the waiting calls. Does not wait for a round. Idempotent. */
     void close() {
         List<CompletableFuture<Void>> waiting;
         synchronized (this) {
@@ -183,7 +195,6 @@ final class AttachmentCleaner {
             index.clear();
             waiting = List.copyOf(queued.values());
             queued.clear();
-            LockSupport.unpark(waiter);
         }
         loaded.completeExceptionally(tenure.endedError());
         waiting.forEach(each -> each.completeExceptionally(tenure.endedError()));
@@ -193,49 +204,38 @@ final class AttachmentCleaner {
         return deleting.getOrDefault(leaseId, CompletableFuture.completedFuture(null));
     }
 
-    private void run() {
-        while (hasWork()) {
-            try {
-                if (!loaded.isDone()) {
-                    load();
-                }
-                checkDueLeases();
-                deleteQueuedLeases();
-                awaitNextTick();
-            } catch (RuntimeException | Error e) {
-                report(e);
-                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(SHORT_DELAY_MILLIS));
-            }
+    private void runRound() {
+        Futures.started(() -> loaded.isDone() ? loaded : load())
+                .thenRun(this::checkDueLeases)
+                .thenCompose(unused -> deleteQueuedLeases())
+                .whenComplete((unused, failure) -> {
+                    scheduleNextRound(failure != null);
+                    if (failure != null) {
+                        report(failure);
+                    }
+                });
+    }
+
+    private synchronized void scheduleNextRound(boolean hasFailed) {
+        running = false;
+        if (!hasFailed && !queued.isEmpty()) {
+            start();
+        } else if (!closed && (hasFailed || !index.isEmpty())) {
+            long delayMillis = hasFailed ? SHORT_DELAY_MILLIS : TICK_MILLIS;
+            nextRound = loop.schedule(Duration.ofMillis(delayMillis), this::start);
         }
     }
 
-    private synchronized boolean hasWork() {
-        running = !closed && !(loaded.isDone() && index.isEmpty() && queued.isEmpty());
-        return running;
+    private CompletableFuture<Void> load() {
+        return scanAttachments(tenure.range().startInclusive(), this::addToIndex)
+                .thenRun(() -> loaded.complete(null));
     }
 
-    /** Parks outside the monitor. On Java 21, {@code wait} would hold one carrier per region. */
-    private void awaitNextTick() {
-        long endMillis = nowMillis() + TICK_MILLIS;
-        while (isIdle() && nowMillis() < endMillis) {
-            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(endMillis - nowMillis()));
+    private synchronized CompletableFuture<?> addToIndex(List<Attachment> page) {
+        if (!closed) {
+            page.forEach(each -> index.add(each.key(), each.leaseId(), 0));
         }
-    }
-
-    private synchronized boolean isIdle() {
-        waiter = Thread.currentThread();
-        return !closed && queued.isEmpty() && !index.isEmpty();
-    }
-
-    private void load() {
-        scanAttachments(page -> {
-            synchronized (this) {
-                if (!closed) {
-                    page.forEach(each -> index.add(each.key(), each.leaseId(), 0));
-                }
-            }
-        });
-        loaded.complete(null);
+        return CompletableFuture.completedFuture(null);
     }
 
     /** Starts the checks without waiting for them. A lease is checked again if its check fails. */
@@ -279,35 +279,44 @@ final class AttachmentCleaner {
      * Takes the keys out of the index before it deletes them. A key that a delayed write attaches
      * afterwards then enters the index again.
      */
-    private void deleteQueuedLeases() {
+    private CompletableFuture<Void> deleteQueuedLeases() {
         Queue<Bytes> remaining;
         synchronized (this) {
             remaining = new ArrayDeque<>(queued.keySet());
             deleting.putAll(queued);
             queued.clear();
         }
-        List<LeaseKeys> batch = List.of();
         Set<Bytes> incomplete = new HashSet<>();
-        try {
-            while (!remaining.isEmpty()) {
-                batch = takeBatch(remaining);
-                List<Attachment> known = new ArrayList<>();
-                for (LeaseKeys lease : batch) {
-                    lease.keys().forEach(key -> known.add(new Attachment(key, lease.leaseId())));
-                    if (!lease.complete()) {
-                        incomplete.add(lease.leaseId());
+        return Futures.started(() -> deleteBatches(remaining, incomplete))
+                .thenCompose(unused -> deleteByScan(incomplete))
+                .whenComplete((unused, failure) -> {
+                    if (failure != null) {
+                        retryRound(incomplete);
                     }
-                }
-                propose(known);
-            }
-            batch = List.of();
-            deleteByScan(incomplete);
-        } catch (RuntimeException | Error e) {
-            restore(batch, incomplete);
-            finishRound(e);
-            throw e;
+                    finishRound(failure);
+                });
+    }
+
+    /** Deletes the keys that the index has, and collects the leases that may have others. */
+    private CompletableFuture<Void> deleteBatches(Queue<Bytes> remaining, Set<Bytes> incomplete) {
+        if (remaining.isEmpty()) {
+            return CompletableFuture.completedFuture(null);
         }
-        finishRound(null);
+        List<LeaseKeys> batch = takeBatch(remaining);
+        List<Attachment> known = new ArrayList<>();
+        for (LeaseKeys lease : batch) {
+            lease.keys().forEach(key -> known.add(new Attachment(key, lease.leaseId())));
+            if (!lease.complete()) {
+                incomplete.add(lease.leaseId());
+            }
+        }
+        return Futures.started(() -> propose(known))
+                .whenComplete((unused, failure) -> {
+                    if (failure != null) {
+                        restore(batch);
+                    }
+                })
+                .thenComposeAsync(unused -> deleteBatches(remaining, incomplete), workers);
     }
 
     /**
@@ -333,13 +342,19 @@ final class AttachmentCleaner {
         return batch;
     }
 
-    /** Returns the undeleted keys of a failed round to the index, and makes its leases due. */
-    private synchronized void restore(List<LeaseKeys> batch, Set<Bytes> incomplete) {
+    /** Returns the keys of a failed batch to the index. */
+    private synchronized void restore(List<LeaseKeys> batch) {
+        if (!closed) {
+            batch.forEach(each -> index.restore(each, nowMillis()));
+        }
+    }
+
+    /** Makes the leases of a failed round due. */
+    private synchronized void retryRound(Set<Bytes> incomplete) {
         if (closed) {
             return;
         }
         long now = nowMillis();
-        batch.forEach(each -> index.restore(each, now));
         incomplete.forEach(id -> index.restore(new LeaseKeys(id, List.of(), false), now));
         deleting.keySet().forEach(id -> index.reschedule(id, now));
     }
@@ -359,55 +374,55 @@ final class AttachmentCleaner {
         }
     }
 
-    private void deleteByScan(Set<Bytes> incomplete) {
-        if (!incomplete.isEmpty()) {
-            scanAttachments(page ->
-                    propose(
-                            page.stream()
-                                    .filter(each -> incomplete.contains(each.leaseId()))
-                                    .toList()));
-        }
+    private CompletableFuture<Void> deleteByScan(Set<Bytes> incomplete) {
+        return scanAttachments(
+                incomplete.isEmpty() ? null : tenure.range().startInclusive(),
+                page ->
+                        propose(
+                                page.stream()
+                                        .filter(each -> incomplete.contains(each.leaseId()))
+                                        .toList()));
     }
 
-    /** Proposes one bounded entry at a time, and waits until it is applied. */
-    private void propose(List<Attachment> attachments) {
-        int next;
-        for (int first = 0; first < attachments.size(); first = next) {
-            int bytes = 0;
-            for (next = first;
-                    next < attachments.size() && next - first < PAGE_KEYS && bytes < PAGE_BYTES;
-                    next++) {
-                bytes += attachments.get(next).key().size();
-            }
-            RaftCommand command = new RaftCommand.ExpireAttached(attachments.subList(first, next));
-            if (!region.space().hasSpaceFor(command)) {
-                throw RegionErrors.storeNotWritable(
-                        "disk full, and the space reserved for deletes is exhausted");
-            }
-            tenure.propose(command).join();
+    /** Proposes one bounded entry at a time. Completes when all are applied. */
+    private CompletableFuture<Void> propose(List<Attachment> attachments) {
+        if (attachments.isEmpty()) {
+            return CompletableFuture.completedFuture(null);
         }
+        int count = 0;
+        int bytes = 0;
+        while (count < Math.min(attachments.size(), PAGE_KEYS) && bytes < PAGE_BYTES) {
+            bytes += attachments.get(count++).key().size();
+        }
+        RaftCommand command = new RaftCommand.ExpireAttached(attachments.subList(0, count));
+        if (!region.space().hasSpaceFor(command)) {
+            throw RegionErrors.storeNotWritable(
+                    "disk full, and the space reserved for deletes is exhausted");
+        }
+        List<Attachment> rest = attachments.subList(count, attachments.size());
+        return Futures.completeOn(workers, tenure.propose(command))
+.thenCompose(unused -> propose(rest));
     }
 
-    private void scanAttachments(Consumer<List<Attachment>> eachPage) {
-        Bytes start = tenure.range().startInclusive();
-        while (start != null) {
-            ScanPage<ExpiryEntry> page =
-                    engine.scanExpiries(
-                            new KeyRange(start, tenure.range().endExclusive()),
-                            PAGE_KEYS,
-                            PAGE_BYTES);
-            // Only a follower installs a snapshot, so a page that was read in this term is
-            // complete.
-            tenure.checkIsCurrent();
-            List<Attachment> attachments = new ArrayList<>();
-            for (ExpiryEntry entry : page.entries()) {
-                if (entry.expiry() instanceof KeyExpiry.Attached(Bytes leaseId)) {
-                    attachments.add(new Attachment(entry.key(), leaseId));
-                }
-            }
-            eachPage.accept(attachments);
-            start = page.resumeKey();
+    /** Reads the pages from a key to the end of the region, each after the previous one is done. */
+    private CompletableFuture<Void> scanAttachments(
+            @Nullable Bytes start, Function<List<Attachment>, CompletableFuture<?>> eachPage) {
+        if (start == null) {
+            return CompletableFuture.completedFuture(null);
         }
+        ScanPage<ExpiryEntry> page =
+                engine.scanExpiries(
+                        new KeyRange(start, tenure.range().endExclusive()), PAGE_KEYS, PAGE_BYTES);
+        // Only a follower installs a snapshot, so a page that was read in this term is complete.
+        tenure.checkIsCurrent();
+        List<Attachment> attachments = new ArrayList<>();
+        for (ExpiryEntry entry : page.entries()) {
+            if (entry.expiry() instanceof KeyExpiry.Attached(Bytes leaseId)) {
+                attachments.add(new Attachment(entry.key(), leaseId));
+            }
+        }
+        return eachPage.apply(attachments)
+                .thenComposeAsync(unused -> scanAttachments(page.resumeKey(), eachPage), workers);
     }
 
     private void report(Throwable failure) {
@@ -427,6 +442,6 @@ final class AttachmentCleaner {
 
     /** Only paces the checks, so it need not be the region's clock. */
     private long nowMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(scheduler.nanoTime() - startNanos);
+        return TimeUnit.NANOSECONDS.toMillis(loop.scheduler().nanoTime() - startNanos);
     }
 }

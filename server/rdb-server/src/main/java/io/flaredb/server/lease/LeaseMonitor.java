@@ -1,5 +1,7 @@
 package io.flaredb.server.lease;
 
+import io.flaredb.server.control.ControlLoop;
+import java.util.concurrent.Future;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeapBudget;
@@ -12,7 +14,6 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -37,7 +38,6 @@ import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -48,7 +48,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class LeaseMonitor implements AutoCloseable {
 
-    private static final long MAX_RELEASE_WAIT_MILLIS = 1_000;
+    private static final Duration MAX_RELEASE_WAIT = Duration.ofSeconds(1);
     private static final Duration LOOKUP_BACKOFF = Duration.ofMillis(50);
 
     // The limits of one page of keys.
@@ -68,7 +68,7 @@ public final class LeaseMonitor implements AutoCloseable {
         }
     }
 
-    private final TaskScheduler scheduler;
+    private final ControlLoop loop;
     private final StorageEngine engine;
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
@@ -94,13 +94,13 @@ public final class LeaseMonitor implements AutoCloseable {
      * @param onCorruption called if the expiry index is corrupt
      */
     public LeaseMonitor(
-            TaskScheduler scheduler,
+            ControlLoop loop,
             StorageEngine engine,
             LeaseLookup lookup,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
         this(
-                scheduler,
+                loop,
                 engine,
                 lookup,
                 metrics,
@@ -110,13 +110,13 @@ public final class LeaseMonitor implements AutoCloseable {
 
     /** Creates a monitor with a custom memory budget. Visible for tests. */
     LeaseMonitor(
-            TaskScheduler scheduler,
+            ControlLoop loop,
             StorageEngine engine,
             LeaseLookup lookup,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption,
             int maxIndexBytes) {
-        this.scheduler = scheduler;
+        this.loop = loop;
         this.engine = engine;
         this.lookup = lookup;
         this.metrics = metrics;
@@ -202,7 +202,7 @@ public final class LeaseMonitor implements AutoCloseable {
                         .filter(write -> write.leaseIds.contains(leaseId))
                         .map(write -> write.finished)
                         .toArray(CompletableFuture[]::new);
-        return CompletableFuture.allOf(writes)
+        CompletableFuture<Boolean> released = CompletableFuture.allOf(writes)
                 .thenCompose(
                         unused -> region.readIndex(consistency)) // a deposed leader would miss keys
                 .thenCompose(unused -> {
@@ -222,8 +222,9 @@ public final class LeaseMonitor implements AutoCloseable {
                     }
                     return true;
                 })
-                .copy() // a timeout would otherwise skip the stage that releases the memory
-                .completeOnTimeout(false, MAX_RELEASE_WAIT_MILLIS, TimeUnit.MILLISECONDS);
+                .copy(); // a timeout would otherwise skip the stage that releases the memory
+        Future<?> timeout = loop.schedule(MAX_RELEASE_WAIT, () -> released.complete(false));
+        return released.whenComplete((unused, unused2) -> timeout.cancel(false));
     }
 
     /**
@@ -298,7 +299,7 @@ public final class LeaseMonitor implements AutoCloseable {
         }
         AttachmentCleaner cleaner =
                 new AttachmentCleaner(
-                        scheduler, engine, tenure, lookup, indexBudgetBytes, onCorruption);
+                        loop, engine, tenure, lookup, indexBudgetBytes, onCorruption);
         cleaners.put(region, cleaner);
         tenure.whenEnded(() -> {
             cleaners.remove(region, cleaner);

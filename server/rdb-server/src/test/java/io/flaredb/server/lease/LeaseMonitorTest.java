@@ -17,7 +17,6 @@ import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakeClusterClient;
 import io.flaredb.server.FakePdClient;
@@ -285,7 +284,7 @@ class LeaseMonitorTest {
         for (int budgetBytes : new int[] {1 << 20, 10 * AttachmentIndex.KEY_OVERHEAD_BYTES}) {
             try (var monitor =
                     new LeaseMonitor(
-                            TaskScheduler.SYSTEM,
+                            node.controlLoop(),
                             node.engine(),
                             lookup,
                             ServerEnvironment.DEFAULT.newMetricGroup(),
@@ -321,7 +320,7 @@ class LeaseMonitorTest {
         // This monitor follows no region, like the monitor of a follower.
         try (var monitor =
                 new LeaseMonitor(
-                        TaskScheduler.SYSTEM,
+                        node.controlLoop(),
                         node.engine(),
                         new LeaseLookup(node::cluster),
                         ServerEnvironment.DEFAULT.newMetricGroup(),
