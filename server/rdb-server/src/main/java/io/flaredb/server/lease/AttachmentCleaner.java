@@ -1,10 +1,5 @@
 package io.flaredb.server.lease;
 
-import io.flaredb.server.control.ControlLoop;
-import java.time.Duration;
-import java.util.concurrent.Executor;
-import java.util.function.Function;
-import java.util.concurrent.Future;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -14,6 +9,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.rpc.logging.LogRateLimiter;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.lease.AttachmentIndex.LeaseKeys;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
@@ -25,6 +21,7 @@ import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -34,9 +31,12 @@ import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -401,7 +401,7 @@ final class AttachmentCleaner {
         }
         List<Attachment> rest = attachments.subList(count, attachments.size());
         return Futures.completeOn(workers, tenure.propose(command))
-.thenCompose(unused -> propose(rest));
+                .thenCompose(unused -> propose(rest));
     }
 
     /** Reads the pages from a key to the end of the region, each after the previous one is done. */

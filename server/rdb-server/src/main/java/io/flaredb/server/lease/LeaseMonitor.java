@@ -1,7 +1,5 @@
 package io.flaredb.server.lease;
 
-import io.flaredb.server.control.ControlLoop;
-import java.util.concurrent.Future;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.HeapBudget;
@@ -15,6 +13,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.control.ControlLoop;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
@@ -37,6 +36,7 @@ import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -99,13 +99,7 @@ public final class LeaseMonitor implements AutoCloseable {
             LeaseLookup lookup,
             MetricGroup metrics,
             Consumer<Throwable> onCorruption) {
-        this(
-                loop,
-                engine,
-                lookup,
-                metrics,
-                onCorruption,
-                (int) HeapBudget.ATTACHED_KEYS.bytes());
+        this(loop, engine, lookup, metrics, onCorruption, (int) HeapBudget.ATTACHED_KEYS.bytes());
     }
 
     /** Creates a monitor with a custom memory budget. Visible for tests. */
@@ -202,27 +196,29 @@ public final class LeaseMonitor implements AutoCloseable {
                         .filter(write -> write.leaseIds.contains(leaseId))
                         .map(write -> write.finished)
                         .toArray(CompletableFuture[]::new);
-        CompletableFuture<Boolean> released = CompletableFuture.allOf(writes)
-                .thenCompose(
-                        unused -> region.readIndex(consistency)) // a deposed leader would miss keys
-                .thenCompose(unused -> {
-                    AttachmentCleaner cleaner = currentCleaner(region);
-                    if (cleaner == null || cleaner.tenure() != tenure) {
-                        throw tenure.endedError();
-                    }
-                    TransactionTable transactions = tenure.transactions();
-                    transactions.checkNotAttaching(leaseId);
-                    return cleaner.release(leaseId)
-                            .thenRun(() -> transactions.checkNoDeferredExpiry(leaseId));
-                })
-                .handle((unused, failure) -> {
-                    waitingBudget.release(0);
-                    if (failure != null) {
-                        throw unavailable("cannot release the lease", failure);
-                    }
-                    return true;
-                })
-                .copy(); // a timeout would otherwise skip the stage that releases the memory
+        CompletableFuture<Boolean> released =
+                CompletableFuture.allOf(writes)
+                        .thenCompose(unused ->
+                                region.readIndex(consistency)) // a deposed leader would miss keys
+                        .thenCompose(unused -> {
+                            AttachmentCleaner cleaner = currentCleaner(region);
+                            if (cleaner == null || cleaner.tenure() != tenure) {
+                                throw tenure.endedError();
+                            }
+                            TransactionTable transactions = tenure.transactions();
+                            transactions.checkNotAttaching(leaseId);
+                            return cleaner.release(leaseId)
+                                    .thenRun(() -> transactions.checkNoDeferredExpiry(leaseId));
+                        })
+                        .handle((unused, failure) -> {
+                            waitingBudget.release(0);
+                            if (failure != null) {
+                                throw unavailable("cannot release the lease", failure);
+                            }
+                            return true;
+                        })
+                        .copy(); // a timeout would otherwise skip the stage that releases the
+        // memory
         Future<?> timeout = loop.schedule(MAX_RELEASE_WAIT, () -> released.complete(false));
         return released.whenComplete((unused, unused2) -> timeout.cancel(false));
     }
@@ -298,8 +294,7 @@ public final class LeaseMonitor implements AutoCloseable {
             return current;
         }
         AttachmentCleaner cleaner =
-                new AttachmentCleaner(
-                        loop, engine, tenure, lookup, indexBudgetBytes, onCorruption);
+                new AttachmentCleaner(loop, engine, tenure, lookup, indexBudgetBytes, onCorruption);
         cleaners.put(region, cleaner);
         tenure.whenEnded(() -> {
             cleaners.remove(region, cleaner);

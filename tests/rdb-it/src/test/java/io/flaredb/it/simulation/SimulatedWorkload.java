@@ -46,6 +46,11 @@ abstract class SimulatedWorkload {
     /** Reads a key and records the result. */
     abstract CompletableFuture<?> read(SimulatedClient client, String key);
 
+    /** Waits for the work that the cluster must finish after its recovery. */
+    CompletableFuture<?> finish(SimulatedClient client) {
+        return CompletableFuture.completedFuture(null);
+    }
+
     /** Checks the history after the final reads. */
     abstract void check();
 
@@ -98,6 +103,7 @@ abstract class SimulatedWorkload {
 
     final void startFinalReads() {
         SimulatedClient client = new SimulatedClient(cluster, process);
+        track(finish(client));
         for (String key : usedKeys) {
             track(
                     read(client, key)

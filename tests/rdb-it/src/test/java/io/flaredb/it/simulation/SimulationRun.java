@@ -31,7 +31,9 @@ final class SimulationRun {
                     SimulatedTransactions::new,
                     SimulatedRegisters::new,
                     SimulatedExpiry::new,
-                    SimulatedEtcd::new);
+                    SimulatedEtcd::new,
+                    SimulatedLeases::new,
+                    SimulatedWatches::new);
 
     private SimulationRun() {}
 

@@ -39,7 +39,8 @@ public final class WatchManager implements AutoCloseable {
 
     private volatile boolean closed;
 
-    private WatchManager(
+    /** Creates a manager that owns the given threads. Visible for the simulation. */
+    public WatchManager(
             Backend backend,
             WatchTransport transport,
             Timer timer,
@@ -52,7 +53,6 @@ public final class WatchManager implements AutoCloseable {
         this.metrics = metrics;
         this.threads = threads;
         this.listenerThreads = listenerThreads;
-        threads.allowCoreThreadTimeOut(true);
     }
 
     /**
@@ -93,17 +93,20 @@ public final class WatchManager implements AutoCloseable {
     }
 
     private static ThreadPoolExecutor newPool(String name, int size) {
-        return new ThreadPoolExecutor(
-                size,
-                size,
-                1,
-                TimeUnit.MINUTES,
-                new LinkedBlockingQueue<>(),
-                task -> {
-                    Thread thread = new Thread(task, name);
-                    thread.setDaemon(true);
-                    return thread;
-                });
+        var pool =
+                new ThreadPoolExecutor(
+                        size,
+                        size,
+                        1,
+                        TimeUnit.MINUTES,
+                        new LinkedBlockingQueue<>(),
+                        task -> {
+                            Thread thread = new Thread(task, name);
+                            thread.setDaemon(true);
+                            return thread;
+                        });
+        pool.allowCoreThreadTimeOut(true);
+        return pool;
     }
 
     /**

@@ -10,6 +10,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.operation.LeaseRequests;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.store.ClusterClient;
@@ -35,6 +36,7 @@ import io.flaredb.server.region.RegionException;
 import io.flaredb.storage.RegionId;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.List;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.Optional;
@@ -56,7 +58,7 @@ import org.jspecify.annotations.Nullable;
 public final class SimulatedClient implements ClusterClient {
     private static final long ATTEMPT_NANOS = SECOND;
 
-    private record Route(Region region, long storeId) {}
+    record Route(Region region, long storeId) {}
 
     private final SimulatedCluster cluster;
     private final SimulatedProcess process;
@@ -111,7 +113,7 @@ public final class SimulatedClient implements ClusterClient {
                 .build();
     }
 
-    private <Q, R> CompletableFuture<R> attempt(
+    <Q, R> CompletableFuture<R> attempt(
             KvMethod<Q, R> method, Q request, Route route, @Nullable KeyRange range) {
         Region region = route.region();
         if (range != null && !range.equals(RegionDescriptors.rangeOf(region))) {
@@ -152,7 +154,7 @@ public final class SimulatedClient implements ClusterClient {
                 });
     }
 
-    private void onFailure(Route route, Throwable failure) {
+    void onFailure(Route route, Throwable failure) {
         RegionError error =
                 failure instanceof RegionException e ? e.error() : RegionError.getDefaultInstance();
         world.checkExpected(failure);
@@ -166,6 +168,12 @@ public final class SimulatedClient implements ClusterClient {
         } else if (!error.hasServerIsBusy()) {
             routes.values().remove(route);
         }
+    }
+
+    /** Repeats an attempt with the current route of a key, until it succeeds or times out. */
+    <T> CompletableFuture<T> retryInRegion(
+            Bytes key, Deadline deadline, Function<Route, CompletableFuture<T>> attempt) {
+        return retry(deadline.timeoutNanos(), () -> route(key).thenCompose(attempt));
     }
 
     private Route cache(Region region, Peer peer) {
@@ -446,12 +454,13 @@ public final class SimulatedClient implements ClusterClient {
     @Override
     public CompletableFuture<Void> readLeases(
             Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
-        throw new UnsupportedOperationException();
+        return new LeaseRequests(new SimulatedSender(this), deadline)
+                .get(List.copyOf(leaseIds), each);
     }
 
     @Override
     public WatchConsumer.Source newWatcher(
             KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
-        throw new UnsupportedOperationException();
+        return new SimulatedWatchers(cluster, process, this).newWatcher(range, options, consumer);
     }
 }

@@ -13,6 +13,8 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.control.Procedure;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.watch.WatchLimits;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -34,6 +36,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final SimulatedHost.Shared raft;
     final InitialRegions initialRegions;
     final long bytesPerKey;
+    final WatchLimits watchLimits;
     final double routeEvictionProbability;
     BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, unused2) -> {};
 
@@ -47,6 +50,7 @@ public final class SimulatedCluster implements AutoCloseable {
         this.world = world;
         this.bytesPerKey = bytesPerKey;
         this.routeEvictionProbability = world.limit(1, 50, 0) / 100.0;
+        this.watchLimits = chooseWatchLimits(world);
         this.network = new SimulatedNetwork(world);
         this.pd = new SimulatedPd(world);
         this.raft =
@@ -59,6 +63,25 @@ public final class SimulatedCluster implements AutoCloseable {
         for (int id = 1; id <= storeCount; id++) {
             stores.add(new SimulatedStore(this, id));
         }
+    }
+
+    private static WatchLimits chooseWatchLimits(World world) {
+        WatchLimits normal = WatchLimits.DEFAULT;
+        return new WatchLimits(
+                world.limit(200, 200_000, normal.historyBytes()),
+                world.chance(0.2)
+                        ? Duration.ofMillis(world.between(500, 20_000))
+                        : normal.historyAge(),
+                normal.maxWatches(),
+                world.limit(100, 100_000, 1 << 25),
+                normal.progressInterval(),
+                normal.stallTimeout());
+    }
+
+    /** Returns whether the stores keep all changes of the run. */
+    public boolean keepsWatchHistory() {
+        return watchLimits.historyBytes() == WatchLimits.DEFAULT.historyBytes()
+                && watchLimits.historyAge().equals(WatchLimits.DEFAULT.historyAge());
     }
 
     public void observe(BiConsumer<SimulatedStore, Procedure.Transition> observer) {

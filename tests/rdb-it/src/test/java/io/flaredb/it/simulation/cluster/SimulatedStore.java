@@ -61,6 +61,7 @@ public final class SimulatedStore {
                         .withEnvironment(environment)
                         .withStorage(new StorageOptions(1 << 20, 1 << 20, 8 << 20))
                         .withHeartbeatInterval(Duration.ofSeconds(1))
+                        .withWatchLimits(cluster.watchLimits)
                         .withInitialRegions(cluster.initialRegions);
         node =
                 StoreNode.open(

@@ -1,0 +1,110 @@
+package io.flaredb.it.simulation.cas;
+
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.it.simulation.world.World;
+import io.flaredb.proto.kv.LeaseStatus;
+import java.nio.charset.StandardCharsets;
+
+/** The facts that clients have learned about one lease. A contradiction fails the run. */
+final class LeaseHistory {
+    private static final long NEVER = Long.MAX_VALUE;
+
+    final Bytes id;
+    final long ttlMillis;
+    private final World world;
+    private long guaranteedUntilNanos;
+    private boolean revocationSent;
+    private boolean revoked;
+    private long endedNanos = NEVER;
+    private long releasedNanos = NEVER;
+    private String endEvidence = "";
+
+    LeaseHistory(World world, Bytes id, long ttlMillis, long grantSentNanos) {
+        this.world = world;
+        this.id = id;
+        this.ttlMillis = ttlMillis;
+        this.guaranteedUntilNanos = grantSentNanos + ttlMillis * MILLISECOND;
+    }
+
+    /** Records that a request found the lease, with a time that remains from its sending. */
+    void onAlive(long sentNanos, long remainingMillis, String evidence) {
+        if (sentNanos > endedNanos) {
+            fail("has ended (" + endEvidence + "), but a later " + evidence + " found it");
+        }
+        guaranteedUntilNanos =
+                Math.max(guaranteedUntilNanos, sentNanos + remainingMillis * MILLISECOND);
+        if (remainingMillis > 0) {
+            checkNotEarly();
+        }
+    }
+
+    void onStatus(long sentNanos, LeaseStatus status) {
+        if (status.getTtlMs() == 0) {
+            onEnded("a read");
+        } else if (status.getTtlMs() != ttlMillis) {
+            fail("has a TTL of " + status.getTtlMs() + " ms instead of " + ttlMillis);
+        } else {
+            onAlive(sentNanos, status.getRemainingMs(), "read");
+        }
+    }
+
+    void onEnded(String evidence) {
+        if (!hasEnded()) {
+            endedNanos = world.nowNanos();
+            endEvidence = evidence;
+            world.trace("checker", this + " has ended: " + evidence);
+            world.reached(revocationSent ? "lease revoked" : "lease expired");
+            checkNotEarly();
+        }
+    }
+
+    private void checkNotEarly() {
+        if (!revocationSent && endedNanos < guaranteedUntilNanos) {
+            long earlyMillis = (guaranteedUntilNanos - endedNanos) / MILLISECOND;
+            fail("has ended " + earlyMillis + " ms early: " + endEvidence);
+        }
+    }
+
+    void onRevocationSent() {
+        revocationSent = true;
+    }
+
+    /** Records a revocation that has also deleted the keys in all regions. */
+    void onRevoked(long sentNanos, boolean wasAlive) {
+        if (wasAlive) {
+            onAlive(sentNanos, 0, "revocation");
+            if (revoked) {
+                fail("was revoked twice");
+            }
+            revoked = true;
+        }
+        onEnded("a revocation");
+        releasedNanos = Math.min(releasedNanos, world.nowNanos());
+    }
+
+    /** Records that a read found a key of the lease. */
+    void onKeyFound(long sentNanos, String key) {
+        if (sentNanos > releasedNanos) {
+            fail("still has the key " + key + " after its revocation");
+        }
+    }
+
+    boolean hasEnded() {
+        return endedNanos != NEVER;
+    }
+
+    boolean mayHaveEnded() {
+        return revocationSent || world.nowNanos() >= guaranteedUntilNanos;
+    }
+
+    private void fail(String problem) {
+        world.fail(this + " " + problem);
+    }
+
+    @Override
+    public String toString() {
+        return "lease " + new String(id.unsafeArray(), 0, Long.BYTES, StandardCharsets.US_ASCII);
+    }
+}
