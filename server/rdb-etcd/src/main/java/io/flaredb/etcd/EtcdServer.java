@@ -19,6 +19,7 @@ import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.etcd.service.PageMemory;
 import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
@@ -84,7 +85,7 @@ public final class EtcdServer implements AutoCloseable {
         watches =
                 new EtcdWatchDispatcher(
                         keySpace, node.watches().resources(), EtcdWatchLimits.DEFAULT);
-        EtcdKvService kv = new EtcdKvService(keySpace, binder);
+        EtcdKvService kv = new EtcdKvService(keySpace, binder, PageMemory.OF_PROCESS);
         EtcdLeaseService leases = new EtcdLeaseService(keySpace, binder);
         recipes = new RecipeRunner(kv, leases, watches);
         ServerEnvironment environment = store.options().environment();
@@ -174,7 +175,7 @@ public final class EtcdServer implements AutoCloseable {
             GatewayLimits gatewayLimits) {
         EtcdServer started = new EtcdServer(store, name, address, options, gatewayLimits);
         started.isolate();
-        started.node
+        started.keySpace
                 .scheduler()
                 .completeOnTimeout(started.isolated.copy(), false, SPLIT_TIMEOUT)
                 .join();
@@ -211,7 +212,7 @@ public final class EtcdServer implements AutoCloseable {
                         return;
                     }
                     LOG.debug("the {} has no region of its own yet", namespace, error);
-                    node.scheduler().delayedExecutor(SPLIT_RETRY_DELAY).execute(this::isolate);
+                    keySpace.scheduler().delayedExecutor(SPLIT_RETRY_DELAY).execute(this::isolate);
                 });
     }
 

@@ -646,10 +646,6 @@ public final class StoreNode implements AutoCloseable {
                                 : cluster().split(start, deadline).thenApply(unused -> true));
     }
 
-    public TaskScheduler scheduler() {
-        return scheduler;
-    }
-
     /** Returns the access to this store that its cluster client needs. */
     public ClusterClient.LocalRegions localRegions() {
         return localRegions(Optional::empty);

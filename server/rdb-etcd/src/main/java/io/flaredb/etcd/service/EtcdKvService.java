@@ -31,10 +31,12 @@ public final class EtcdKvService implements BindableService {
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
+    private final PageMemory memory;
 
-    public EtcdKvService(KeySpaceClient keySpace, CallBinder binder) {
+    public EtcdKvService(KeySpaceClient keySpace, CallBinder binder, PageMemory memory) {
         this.keySpace = keySpace;
         this.binder = binder;
+        this.memory = memory;
     }
 
     public TaskScheduler scheduler() {
@@ -97,7 +99,7 @@ public final class EtcdKvService implements BindableService {
                                 response,
                                 isWrite,
                                 keySpace,
-                                PageMemory.OF_PROCESS,
+                                memory,
                                 context));
     }
 

@@ -96,7 +96,7 @@ public final class KeySpaceClient {
     }
 
     public TaskScheduler scheduler() {
-        return node.scheduler();
+        return node.controlLoop().scheduler();
     }
 
     public Namespace namespace() {

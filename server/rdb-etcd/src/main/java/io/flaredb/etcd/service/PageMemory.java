@@ -10,16 +10,16 @@ import java.util.concurrent.Semaphore;
  * The memory for the pages of large responses. Calls get it in turn, and one user at most half of
  * it. Thread-safe.
  */
-final class PageMemory {
+public final class PageMemory {
     /** All key spaces share the heap. */
-    static final PageMemory OF_PROCESS =
+    public static final PageMemory OF_PROCESS =
             new PageMemory(Math.toIntExact(LargeRequestMemory.OF_PROCESS.maxBytes() / 3));
 
     private final Semaphore total;
     private final int userBytes;
     private final Map<String, Semaphore> byUser = new MapMaker().weakValues().makeMap();
 
-    PageMemory(int maxBytes) {
+    public PageMemory(int maxBytes) {
         total = new Semaphore(maxBytes, true);
         userBytes = Math.ceilDiv(maxBytes, 2);
     }

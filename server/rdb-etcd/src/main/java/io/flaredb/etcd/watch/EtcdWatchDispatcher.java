@@ -70,8 +70,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.scheduler = new StreamScheduler<>(resources);
         this.catchUp = new CatchUpReader<>(resources, this::load);
         this.largeRevisions =
-                new LargeRevisionMemory(
-                        limits.maxRevisionBytes(), resources, keySpace.scheduler(), this::schedule);
+                new LargeRevisionMemory(limits.maxRevisionBytes(), resources, this::schedule);
         this.history = new HistoryClient(keySpace, loop, this::onHistoryRead);
         this.feed = new HistoryFeed(history, limits, this::onHistoryRead);
     }

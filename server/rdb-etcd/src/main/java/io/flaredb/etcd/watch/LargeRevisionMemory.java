@@ -2,7 +2,6 @@ package io.flaredb.etcd.watch;
 
 import com.google.common.collect.Iterables;
 import io.flaredb.etcd.mvcc.LargeRequestMemory;
-import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.watch.WatchResources;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -33,7 +32,7 @@ final class LargeRevisionMemory {
 
     private final long maxBytes;
     private final WatchResources resources;
-    private final TaskScheduler scheduler;
+
     private final Consumer<EtcdWatchStream> schedule;
     // The oldest first.
     private final SequencedMap<EtcdWatchStream, Long> sizes = new LinkedHashMap<>();
@@ -46,13 +45,10 @@ final class LargeRevisionMemory {
     private @Nullable Oversized oversized;
 
     LargeRevisionMemory(
-            long maxBytes,
-            WatchResources resources,
-            TaskScheduler scheduler,
-            Consumer<EtcdWatchStream> schedule) {
+            long maxBytes, WatchResources resources, Consumer<EtcdWatchStream> schedule) {
         this.maxBytes = maxBytes;
         this.resources = resources;
-        this.scheduler = scheduler;
+
         this.schedule = schedule;
     }
 
@@ -93,7 +89,8 @@ final class LargeRevisionMemory {
         long timeouts = 1 + sizeOf(stream) / BYTES_PER_STALL_TIMEOUT;
         sendDeadlineNanos.put(
                 stream,
-                scheduler.nanoTime() + timeouts * resources.limits().stallTimeout().toNanos());
+                resources.scheduler().nanoTime()
+                        + timeouts * resources.limits().stallTimeout().toNanos());
         if (sendDeadlineNanos.size() == sizes.size()) {
             wakeAll();
         }
@@ -110,7 +107,8 @@ final class LargeRevisionMemory {
         }
         long unsentBytes = sendDeadlineNanos.keySet().stream().mapToLong(this::sizeOf).sum();
         for (var sending : new LinkedHashMap<>(sendDeadlineNanos).entrySet()) {
-            if (unsentBytes > maxBytes && scheduler.nanoTime() - sending.getValue() >= 0) {
+            if (unsentBytes > maxBytes
+                    && resources.scheduler().nanoTime() - sending.getValue() >= 0) {
                 unsentBytes -= sizeOf(sending.getKey());
                 resources.metrics().resets().increment();
                 sending.getKey().reset();

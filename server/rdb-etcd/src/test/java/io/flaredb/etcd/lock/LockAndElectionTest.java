@@ -29,6 +29,7 @@ import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdKvService;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.etcd.service.PageMemory;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.net.HostAndPort;
@@ -125,7 +126,7 @@ class LockAndElectionTest {
                                 EtcdWatchLimits.DEFAULT);
                 var runner =
                         new RecipeRunner(
-                                new EtcdKvService(client, binder),
+                                new EtcdKvService(client, binder, PageMemory.OF_PROCESS),
                                 new EtcdLeaseService(client, binder),
                                 watches,
                                 new RecipeMemory(5_000),
@@ -243,7 +244,7 @@ class LockAndElectionTest {
                         keySpace.cluster().store().responseBudget(),
                         EtcdRequestLimits.DEFAULT);
         return new RecipeCall(
-                new EtcdKvService(newClient(), binder),
+                new EtcdKvService(newClient(), binder, PageMemory.OF_PROCESS),
                 new EtcdLeaseService(newClient(), binder),
                 watches,
                 CallerIdentity.current(),

@@ -15,7 +15,12 @@ final class SimulatedEtcd extends SimulatedWorkload {
     SimulatedEtcd(SimulatedCluster cluster) {
         super(cluster, "etcd");
         List<ByteString> keys =
-                IntStream.range(0, (int) world.between(3, 25))
+                IntStream.range(
+                                0,
+                                (int)
+                                        (world.chance(0.15)
+                                                ? world.between(110, 200)
+                                                : world.between(2, 25)))
                         .mapToObj(i -> chooseKey(Integer.toString(i)))
                         .sorted()
                         .map(SimulatedWorkload::utf8)

@@ -10,7 +10,7 @@ import java.util.List;
 /** One watch of a client, across reconnections. It must receive exactly the events of the model. */
 final class CheckedWatcher {
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final WatchCreateRequest request;
     private final List<Event> fragments = new ArrayList<>();
 
@@ -20,10 +20,10 @@ final class CheckedWatcher {
      */
     private long nextRevision;
 
-    private KeySpaceModel.Mark requested;
+    private EtcdModel.Mark requested;
     private long requestedRevision;
 
-    CheckedWatcher(World world, KeySpaceModel model, WatchCreateRequest request) {
+    CheckedWatcher(World world, EtcdModel model, WatchCreateRequest request) {
         this.world = world;
         this.model = model;
         this.request = request;

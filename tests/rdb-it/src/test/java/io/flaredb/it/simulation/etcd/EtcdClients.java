@@ -19,16 +19,17 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /** The clients of one key space. Each seed has its own mix of requests, watches and snapshots. */
 public final class EtcdClients {
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final EtcdEndpoints endpoints;
-    private final RequestGenerator generator;
+    private final EtcdRequestGenerator generator;
     private final RequestClient requests;
-    private final SnapshotClient snapshots;
+    private final SnapshotSaver snapshots;
     private final List<WatchClient> watches = new ArrayList<>();
     private final List<Supplier<CompletableFuture<?>>> operations = new ArrayList<>();
     private final int maxConcurrent;
@@ -39,15 +40,15 @@ public final class EtcdClients {
      */
     public EtcdClients(SimulatedCluster cluster, List<ByteString> keys) {
         world = cluster.world;
-        model = new KeySpaceModel(world);
-        var stateMachine = new ObservedStateMachine(world, model);
+        model = new EtcdModel(world);
+        var stateMachine = new ObservedStateMachine(cluster, model, this::onPendingWrite);
         ExtensionExecutors.INTERCEPTOR.set(unused -> stateMachine);
         endpoints = new EtcdEndpoints(cluster);
         boolean usesLeases = world.chance(0.6);
-        generator = new RequestGenerator(world, model, keys, usesLeases);
+        generator = new EtcdRequestGenerator(world, model, keys, usesLeases);
         requests = new RequestClient(world, model, endpoints);
-        snapshots = new SnapshotClient(world, model, endpoints);
-        maxConcurrent = (int) world.between(2, 8);
+        snapshots = new SnapshotSaver(world, model, endpoints);
+        maxConcurrent = (int) world.between(3, 40);
         addKvOperations();
         if (usesLeases) {
             addLeaseOperations();
@@ -58,6 +59,7 @@ public final class EtcdClients {
         add(2, 10, () -> requests.write(KVGrpc.getPutMethod(), generator.put()));
         add(0, 4, () -> requests.write(KVGrpc.getDeleteRangeMethod(), generator.deletion()));
         add(0, 10, () -> requests.write(KVGrpc.getTxnMethod(), generator.txn()));
+        add(0, 2, () -> requests.write(KVGrpc.getTxnMethod(), generator.fill()));
         add(
                 1,
                 8,
@@ -133,6 +135,37 @@ public final class EtcdClients {
         if (world.chance(0.7)) {
             repeat(world.between(2 * SECOND, 20 * SECOND), snapshots::saveAnywhere);
             repeat(3 * SECOND, snapshots::rescue);
+        }
+        if (world.chance(0.15)) {
+            endpoints.process.after(world.random().nextLong(50 * SECOND), this::writeHugeValues);
+        }
+    }
+
+    /** The values take long to copy, so this happens at most once, with many requests after it. */
+    private void writeHugeValues() {
+        CompletableFuture.allOf(
+                        generator.hugePuts().stream()
+                                .map(put -> requests.write(KVGrpc.getPutMethod(), put))
+                                .toArray(CompletableFuture<?>[]::new))
+                .thenCompose(unused ->
+                        requests.range(
+                                generator
+                                        .range()
+                                        .setKey(EtcdRequestGenerator.NO_END)
+                                        .setRangeEnd(EtcdRequestGenerator.NO_END)
+                                        .clearRevision()
+                                        .build()))
+                .thenRun(() -> IntStream.range(0, 5).forEach(unused -> sendRequests()));
+    }
+
+    /** Few requests would meet a pending write by chance. */
+    private void onPendingWrite() {
+        if (!stopped) {
+            world.wakeClients();
+            if (world.chance(0.1)) {
+                endpoints.process.after(
+                        world.between(MILLISECOND, 100 * MILLISECOND), snapshots::saveAnywhere);
+            }
         }
     }
 

@@ -15,6 +15,7 @@ import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.etcd.service.PageMemory;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.etcd.watch.EtcdWatchService;
@@ -33,6 +34,7 @@ import io.grpc.MethodDescriptor;
 import io.grpc.ServerMethodDefinition;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ScheduledExecutorService;
@@ -73,7 +75,7 @@ final class EtcdPort {
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), AccessControl.DISABLED.audit());
         Stream.of(
-                        new EtcdKvService(keySpace, binder),
+                        new EtcdKvService(keySpace, binder, new PageMemory(1 << 10)),
                         new EtcdLeaseService(keySpace, binder),
                         new EtcdWatchService(watches),
                         new EtcdMaintenanceService(keySpace, binder, snapshots))
@@ -90,7 +92,9 @@ final class EtcdPort {
         return new EtcdWatchLimits(
                 (int) world.limit(1, 2_000, EtcdWatchLimits.DEFAULT.pageBytes()),
                 world.limit(1, 10_000, 1 << 20),
-                64 << 20,
+                // All stores of the JVM share this memory, so a limit in between would depend on
+                // earlier seeds.
+                world.pick(List.of(1L, 1L << 40)),
                 Duration.ofNanos(world.between(100 * MILLISECOND, 5 * SECOND)));
     }
 

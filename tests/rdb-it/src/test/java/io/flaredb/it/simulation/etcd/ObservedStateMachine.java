@@ -1,5 +1,8 @@
 package io.flaredb.it.simulation.etcd;
 
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+import static io.flaredb.it.simulation.world.World.SECOND;
+
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
@@ -11,12 +14,15 @@ import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
+import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionBounds;
+import io.flaredb.storage.meta.RegionVariable;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -33,26 +39,36 @@ final class ObservedStateMachine implements StateMachineExtension {
      */
     private record Position(RegionBounds bounds, long index, int ordinal) {}
 
+    private final SimulatedCluster cluster;
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final EtcdStateMachine real;
+    private final Runnable onPending;
+    private final long maxStepNanos;
     private final Set<Position> executed = new HashSet<>();
+    private long pendingSinceMillis;
 
-    ObservedStateMachine(World world, KeySpaceModel model) {
-        this.world = world;
+    /**
+     * @param onPending is called when a write starts to be pending
+     */
+    ObservedStateMachine(SimulatedCluster cluster, EtcdModel model, Runnable onPending) {
+        this.cluster = cluster;
+        this.world = cluster.world;
+        this.onPending = onPending;
+        this.maxStepNanos = world.between(5 * MILLISECOND, 2 * SECOND);
         this.model = model;
         ApplyLimits normal = ApplyLimits.DEFAULT;
         // The deletion of one key costs about 1,000 bytes.
         boolean hasSmallWrites = world.chance(0.7);
         ApplyLimits limits =
                 new ApplyLimits(
-                        world.limit(500, 5_000, normal.changedBytes()),
+                        world.limit(300, 3_000, normal.changedBytes()),
                         normal.readBytes(),
-                        hasSmallWrites ? (int) world.between(1_000, 10_000) : normal.commandBytes(),
-                        hasSmallWrites ? (int) world.between(100, 5_000) : normal.sharedBytes(),
+                        hasSmallWrites ? (int) world.between(300, 6_000) : normal.commandBytes(),
+                        hasSmallWrites ? (int) world.between(10, 3_000) : normal.sharedBytes(),
                         (int) world.limit(100, 20_000, normal.responseReadBytes()),
                         (int) world.limit(1, 20, normal.sweepChanges()),
-                        world.chance(0.8) ? (int) world.between(100, 5_000) : normal.stepBytes(),
+                        world.chance(0.9) ? (int) world.between(100, 4_000) : normal.stepBytes(),
                         normal.leases());
         world.trace("model", limits.toString());
         this.real = new EtcdStateMachine(limits);
@@ -105,16 +121,40 @@ final class ObservedStateMachine implements StateMachineExtension {
                         ByteString.copyFrom(command.payload().unsafeArray()));
         var reader = new MvccReader(batch.extensions(), new KeySpaceLayout(command.namespace()));
         KeySpaceState stored = reader.state(batch.versionBase());
-        model.execute(request, stored, id -> reader.liveLease(id) != null);
+        model.execute(
+                request,
+                batch.variable(RegionVariable.REGION_TIME),
+                stored,
+                id -> reader.liveLease(id) != null);
         if (MvccReader.hasPendingWrite(stored)) {
+
+            onPending(request, stored);
+        }
+    }
+
+    private void onPending(KeySpaceRequest request, KeySpaceState stored) {
+        boolean isNew = stored.getWriteStartMs() != pendingSinceMillis;
+        pendingSinceMillis = stored.getWriteStartMs();
+        if (isNew) {
             world.trace("model", "revision " + stored.getWriteRevision() + " is pending");
             world.reached(
                     stored.getWriteLease() == 0
                             ? "etcd write is pending"
                             : "etcd lease deletion is pending");
-            if (stored.getRevision() > stored.getWriteRevision()) {
-                world.reached("etcd write overtakes a pending one");
-            }
+            onPending.run();
+        } else if (stored.getRevision() > stored.getWriteRevision()) {
+            world.reached("etcd write overtakes a pending one");
         }
+        if (isNew || request.hasDueWork()) {
+            cluster.stores.stream()
+                    .filter(store -> store.isUp() && store.process().isRunning())
+                    .forEach(store -> delayNextStep(store.process()));
+        }
+    }
+
+    /** A step of the real size takes long. An episode of faults may start at it. */
+    private void delayNextStep(SimulatedProcess leader) {
+        leader.stall("expiry", world.between(MILLISECOND, maxStepNanos));
+        leader.steps("large write").execute(() -> {});
     }
 }

@@ -42,16 +42,16 @@ final class RequestClient {
      *
      * @param maxExecutions 0 if the error has promised that it had no effect
      */
-    private record Ended(Message request, KeySpaceModel.Mark sent, int maxExecutions) {}
+    private record Ended(Message request, EtcdModel.Mark sent, int maxExecutions) {}
 
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final EtcdEndpoints endpoints;
     private final List<Ended> ended = new ArrayList<>();
     private final double deadlineShare;
     private long lastNumber;
 
-    RequestClient(World world, KeySpaceModel model, EtcdEndpoints endpoints) {
+    RequestClient(World world, EtcdModel model, EtcdEndpoints endpoints) {
         this.world = world;
         this.model = model;
         this.endpoints = endpoints;
@@ -61,7 +61,7 @@ final class RequestClient {
     /** Reads a key without a deadline. Fails unless it gets a response. */
     CompletableFuture<?> readFinally(ByteString key) {
         var request = RangeRequest.newBuilder().setKey(key).build();
-        KeySpaceModel.Mark sent = model.mark();
+        EtcdModel.Mark sent = model.mark();
         return call(KVGrpc.getRangeMethod(), request, 0, reply -> checkRead(request, reply, sent));
     }
 
@@ -118,7 +118,7 @@ final class RequestClient {
 
     /** Renews leases on one stream. Some requests arrive while an earlier one is in progress. */
     CompletableFuture<?> keepAlive(List<Long> ids) {
-        record Renewal(LeaseKeepAliveRequest request, KeySpaceModel.Mark sent) {}
+        record Renewal(LeaseKeepAliveRequest request, EtcdModel.Mark sent) {}
         Queue<Renewal> unanswered = new ArrayDeque<>();
         return endpoints
                 .choose()
@@ -233,8 +233,8 @@ final class RequestClient {
     private <Q extends Message> CompletableFuture<?> call(
             MethodDescriptor<Q, ? extends Message> method,
             Q request,
-            BiConsumer<Reply, KeySpaceModel.Mark> check) {
-        KeySpaceModel.Mark sent = model.mark();
+            BiConsumer<Reply, EtcdModel.Mark> check) {
+        EtcdModel.Mark sent = model.mark();
         long timeoutNanos =
                 world.chance(deadlineShare) ? world.between(SECOND / 2, 20 * SECOND) : 0;
         return call(method, request, timeoutNanos, reply -> check.accept(reply, sent));
@@ -280,7 +280,7 @@ final class RequestClient {
     }
 
     /** A request that has not been in the log must have changed nothing. */
-    private void checkRead(Message request, Reply reply, KeySpaceModel.Mark sent) {
+    private void checkRead(Message request, Reply reply, EtcdModel.Mark sent) {
         boolean isSerializable =
                 request instanceof TxnRequest txn
                         ? txn.getSuccessCount() + txn.getFailureCount() == 0
@@ -298,14 +298,14 @@ final class RequestClient {
                 });
     }
 
-    private void checkExecuted(Message request, Reply reply, KeySpaceModel.Mark sent) {
-        List<KeySpaceModel.Execution> executions = model.executionsSince(sent, request);
-        checkAnyOf(request, reply, executions, KeySpaceModel.Execution::reply);
+    private void checkExecuted(Message request, Reply reply, EtcdModel.Mark sent) {
+        List<EtcdModel.Execution> executions = model.executionsSince(sent, request);
+        checkAnyOf(request, reply, executions, EtcdModel.Execution::reply);
         // Of several equal requests, the last one was executed no earlier than that of this client.
         executions.reversed().stream()
                 .filter(each -> each.reply().equals(reply))
                 .findFirst()
-                .map(KeySpaceModel.Execution::lease)
+                .map(EtcdModel.Execution::lease)
                 .ifPresent(lease -> lease.onAcknowledged(sent.nanos()));
     }
 

@@ -4,6 +4,7 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import com.google.protobuf.Descriptors;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.rpc.memory.ResponseWriter;
@@ -271,7 +272,10 @@ final class SimulatedCall<Q, R> {
 
         @Override
         public void finish(Status status) {
-            close(status, new Metadata());
+            // A sweep can overtake the pages, and a client then sees a truncated message.
+            close(
+                    Reply.of(status).equals(Reply.of(EtcdError.COMPACTED)) ? DISCONNECTED : status,
+                    new Metadata());
         }
     }
 }

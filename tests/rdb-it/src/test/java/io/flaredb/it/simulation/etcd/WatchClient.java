@@ -30,9 +30,9 @@ final class WatchClient {
     private record Creation(CheckedWatcher watcher, long id) {}
 
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final EtcdEndpoints endpoints;
-    private final RequestGenerator generator;
+    private final EtcdRequestGenerator generator;
     private final int maxWatchers;
     private final double disconnectShare;
     private final double stallShare;
@@ -40,7 +40,7 @@ final class WatchClient {
     private @Nullable Connection connection;
 
     WatchClient(
-            World world, KeySpaceModel model, EtcdEndpoints endpoints, RequestGenerator generator) {
+            World world, EtcdModel model, EtcdEndpoints endpoints, EtcdRequestGenerator generator) {
         this.world = world;
         this.model = model;
         this.endpoints = endpoints;

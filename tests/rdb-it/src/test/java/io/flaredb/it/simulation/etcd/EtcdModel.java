@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.PendingRevision;
 import io.flaredb.etcd.proto.CompactionResponse;
+import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -23,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * first replica does. It takes only the choices that etcd's API leaves open from that replica: when
  * a lease expires, when a deletion takes its revision, and when an automatic compaction happens.
  */
-final class KeySpaceModel {
+final class EtcdModel {
     /**
      * A request that has been in the log.
      *
@@ -41,8 +42,9 @@ final class KeySpaceModel {
     private final List<ModelState> states = new ArrayList<>(List.of(ModelState.INITIAL));
     private final List<Execution> executions = new ArrayList<>();
     private ModelState state = ModelState.INITIAL;
+    private long regionTimeMillis;
 
-    KeySpaceModel(World world) {
+    EtcdModel(World world) {
         this.world = world;
     }
 
@@ -84,7 +86,12 @@ final class KeySpaceModel {
      * @param stored the counters of the replica that has just executed it
      * @param isLive whether that replica still has a lease
      */
-    void execute(KeySpaceRequest command, KeySpaceState stored, Predicate<Long> isLive) {
+    void execute(
+            KeySpaceRequest command,
+            long regionMillis,
+            KeySpaceState stored,
+            Predicate<Long> isLive) {
+        regionTimeMillis = regionMillis;
         switch (command.getRequestCase()) {
             case PUT -> write(command.getPut(), stored);
             case DELETE_RANGE -> write(command.getDeleteRange(), stored);
@@ -100,10 +107,7 @@ final class KeySpaceModel {
                             revoke(command.getLeaseRevoke().getID()),
                             null);
             case LEASE_RENEWAL -> command.getLeaseRenewal().getIdsList().forEach(this::renew);
-            case DUE_WORK ->
-                    command.getDueWork().getLeaseIdsList().stream()
-                            .filter(isLive.negate())
-                            .forEach(this::expire);
+            case DUE_WORK -> expire(command.getDueWork(), isLive);
             default -> world.fail("no client has sent " + command);
         }
         ModelRevision undecided = state.undecided();
@@ -181,6 +185,7 @@ final class KeySpaceModel {
         }
         var lease =
                 new ModelLease(world, request.getID(), Math.max(MIN_TTL_SECONDS, request.getTTL()));
+        lease.onRenewed(regionTimeMillis);
         state = state.withLease(request.getID(), lease);
         var response =
                 LeaseGrantResponse.newBuilder()
@@ -192,6 +197,9 @@ final class KeySpaceModel {
 
     private void renew(long id) {
         ModelLease lease = state.leases().get(id);
+        if (lease != null) {
+            lease.onRenewed(regionTimeMillis);
+        }
         var response =
                 LeaseKeepAliveResponse.newBuilder()
                         .setHeader(state.header())
@@ -211,11 +219,16 @@ final class KeySpaceModel {
         return Reply.of(LeaseRevokeResponse.newBuilder().setHeader(state.header()).build());
     }
 
-    private void expire(long id) {
-        ModelLease lease = state.leases().get(id);
-        if (lease != null) {
-            end(id);
-            lease.onExpired();
+    private void expire(DueWork work, Predicate<Long> isLive) {
+        for (long id : work.getLeaseIdsList()) {
+            ModelLease lease = state.leases().get(id);
+            if (lease != null) {
+                lease.onDue(work.getOutageEndMs());
+                if (!isLive.test(id)) {
+                    end(id);
+                    lease.onExpired(regionTimeMillis);
+                }
+            }
         }
     }
 

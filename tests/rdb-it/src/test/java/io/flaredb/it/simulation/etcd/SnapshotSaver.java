@@ -22,19 +22,19 @@ import java.util.Objects;
 import java.util.TreeMap;
 
 /** Saves snapshot files, and compares what the production reader finds in them with the model. */
-final class SnapshotClient {
+final class SnapshotSaver {
     /** A node reads its own replica only after it has waited longer than this for a leader. */
     private static final long MIN_RESCUE_NANOS = 4 * SECOND;
 
     private record Content(long revision, List<KeyValue> keys, Map<Long, Long> leaseTtls) {}
 
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final EtcdEndpoints endpoints;
     private final Path directory;
     private int running;
 
-    SnapshotClient(World world, KeySpaceModel model, EtcdEndpoints endpoints) {
+    SnapshotSaver(World world, EtcdModel model, EtcdEndpoints endpoints) {
         this.world = world;
         this.model = model;
         this.endpoints = endpoints;
@@ -62,7 +62,7 @@ final class SnapshotClient {
     }
 
     private void save(EtcdPort port) {
-        KeySpaceModel.Mark sent = model.mark();
+        EtcdModel.Mark sent = model.mark();
         long applied = port.appliedRevision();
         String name =
                 "the snapshot from %s, which had applied revision %d,"
@@ -89,20 +89,27 @@ final class SnapshotClient {
                     endpoints.process.trace(name + " ends: " + Reply.of(status));
                     if (status.isOk()) {
                         check(name, read(file.toByteString()), applied, sent);
-                    } else if (status.getCode() != Status.Code.ABORTED
-                            && !EtcdEndpoints.isTransient(Reply.of(status))) {
+                    } else if (!isExpected(status)) {
                         world.fail(name + " fails with " + status);
                     }
                 });
     }
 
-    private void check(String name, Content saved, long applied, KeySpaceModel.Mark sent) {
+    /** Each retry of an open leaves a view for up to two minutes, and their number is limited. */
+    private static boolean isExpected(Status status) {
+        return status.getCode() == Status.Code.ABORTED
+                || EtcdEndpoints.isTransient(Reply.of(status))
+                || String.valueOf(status.getDescription())
+                        .endsWith("snapshots, which is the maximum");
+    }
+
+    private void check(String name, Content saved, long applied, EtcdModel.Mark sent) {
         boolean mayBeRescued = world.nowNanos() - sent.nanos() >= MIN_RESCUE_NANOS;
         world.reached(mayBeRescued ? "etcd snapshot saved in an outage" : "etcd snapshot saved");
         List<ModelState> candidates = mayBeRescued ? model.allStates() : model.statesSince(sent);
         if (saved.revision() < applied) {
             world.fail(name + " has only revision " + saved.revision());
-        } else if (candidates.stream().map(SnapshotClient::contentOf).noneMatch(saved::equals)) {
+        } else if (candidates.stream().map(SnapshotSaver::contentOf).noneMatch(saved::equals)) {
             world.fail(
                     "%s has revision %d, the leases %s and the keys %s, which the model never had during the call"
                             .formatted(

@@ -9,6 +9,7 @@ import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.request.EtcdRequestLimits;
 import io.flaredb.it.simulation.world.World;
 import java.util.ArrayList;
 import java.util.List;
@@ -17,8 +18,8 @@ import java.util.List;
  * Generates valid requests for a few keys. It aims revisions, values and leases at the current
  * state.
  */
-final class RequestGenerator {
-    private static final ByteString NO_END = ByteString.copyFromUtf8("\0");
+final class EtcdRequestGenerator {
+    static final ByteString NO_END = ByteString.copyFromUtf8("\0");
 
     /** The {@code key} and {@code range_end} of a request. */
     record Span(ByteString key, ByteString end) {
@@ -28,7 +29,7 @@ final class RequestGenerator {
     }
 
     private final World world;
-    private final KeySpaceModel model;
+    private final EtcdModel model;
     private final List<ByteString> keys;
     private final double leasedShare;
     private final double rangeShare;
@@ -37,12 +38,12 @@ final class RequestGenerator {
     private long lastValue;
 
     /** The memtables must not fill. */
-    private long remainingValueBytes = 2 << 20;
+    private long remainingValueBytes = 1 << 20;
 
     /**
      * @param keys in ascending order
      */
-    RequestGenerator(World world, KeySpaceModel model, List<ByteString> keys, boolean usesLeases) {
+    EtcdRequestGenerator(World world, EtcdModel model, List<ByteString> keys, boolean usesLeases) {
         this.world = world;
         this.model = model;
         this.keys = keys;
@@ -116,11 +117,12 @@ final class RequestGenerator {
     }
 
     PutRequest put() {
+        ByteString key = world.pick(keys);
         var put =
                 PutRequest.newBuilder()
-                        .setKey(world.pick(keys))
+                        .setKey(key)
                         .setPrevKv(world.chance(0.4))
-                        .setIgnoreValue(world.chance(0.05))
+                        .setIgnoreValue(world.chance(0.05) && !hasHugeValue(key))
                         .setIgnoreLease(world.chance(0.05));
         if (!put.getIgnoreValue() && world.chance(0.95)) {
             put.setValue(value());
@@ -133,9 +135,53 @@ final class RequestGenerator {
         return put.build();
     }
 
+    /** Each copy of such a value would bring the memtables closer to their limit. */
+    private boolean hasHugeValue(ByteString key) {
+        return model.state().current().select(key, ByteString.EMPTY).stream()
+                .anyMatch(each -> each.getValue().size() > 2 * maxValueBytes + 100);
+    }
+
+    /** Returns puts whose values together exceed a response, a page and a watch fragment. */
+    List<PutRequest> hugePuts() {
+        int count = Math.min(keys.size(), world.random().nextInt(2, 8));
+        int first = world.random().nextInt(keys.size() - count + 1);
+        return keys.subList(first, first + count).stream()
+                .map(key ->
+                        PutRequest.newBuilder()
+                                .setKey(key)
+                                .setValue(value((5 << 19) / count))
+                                .build())
+                .toList();
+    }
+
+    /**
+     * Returns a transaction that puts consecutive keys, so that deletions and leases become large.
+     */
+    TxnRequest fill() {
+        int count =
+                Math.min(
+                        keys.size(),
+                        world.random().nextInt(1, EtcdRequestLimits.DEFAULT.txnOperations() + 1));
+        int first = world.random().nextInt(keys.size() - count + 1);
+        long lease = world.chance(leasedShare) ? leaseId() : 0;
+        var txn = TxnRequest.newBuilder();
+        keys.subList(first, first + count)
+                .forEach(key ->
+                        txn.addSuccessBuilder()
+                                .getRequestPutBuilder()
+                                .setKey(key)
+                                .setValue(value(0))
+                                .setLease(lease));
+        return txn.build();
+    }
+
     private ByteString value() {
         long paddingBytes = Math.min(remainingValueBytes, world.between(1, maxValueBytes));
         remainingValueBytes -= paddingBytes;
+        return value(paddingBytes);
+    }
+
+    private ByteString value(long paddingBytes) {
         return ByteString.copyFromUtf8("v" + ++lastValue + ".".repeat((int) paddingBytes));
     }
 
@@ -216,7 +262,11 @@ final class RequestGenerator {
                     case CREATE -> compare.setCreateRevision(entry.getCreateRevision());
                     case MOD -> compare.setModRevision(entry.getModRevision());
                     case LEASE -> compare.setLease(entry.getLease());
-                    case VALUE, UNRECOGNIZED -> compare.setValue(entry.getValue());
+                    case VALUE, UNRECOGNIZED ->
+                            compare.setValue(
+                                    entry.getValue()
+                                            .substring(
+                                                    0, Math.min(entry.getValue().size(), 20_000)));
                 })
                 .build();
     }
