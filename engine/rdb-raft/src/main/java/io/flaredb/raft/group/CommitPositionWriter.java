@@ -10,14 +10,14 @@ import org.slf4j.LoggerFactory;
  * Saves the position up to which a restarted replica replays its log without a leader. Confined to
  * the group's apply thread.
  */
-final class CommitPositionWriter {
+public final class CommitPositionWriter {
     private static final Logger LOG = LoggerFactory.getLogger(CommitPositionWriter.class);
 
     private final StoredReplica replica;
 
     private CommitPosition saved = CommitPosition.NONE;
 
-    CommitPositionWriter(StoredReplica replica) {
+    public CommitPositionWriter(StoredReplica replica) {
         this.replica = replica;
     }
 
@@ -25,7 +25,7 @@ final class CommitPositionWriter {
      * Saves the position of an applied entry. A crash can precede the first durable entry of its
      * term, so the position also has the commit index of the earlier terms.
      */
-    void save(Entry applied) {
+    public void save(Entry applied) {
         long storedIndex =
                 applied.term() == saved.term() ? saved.storedIndex() : replica.commitIndex();
         saved = new CommitPosition(applied.index(), applied.term(), storedIndex);

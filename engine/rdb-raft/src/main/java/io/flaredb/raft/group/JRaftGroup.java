@@ -302,7 +302,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
             return CompletableFuture.failedFuture(statusMapper.closed());
         }
         RaftPeer leader = state.leader();
-        if (leader == null || (leader.equals(self) && !mayConfirmReads())) {
+        if (leader == null || (leader.equals(self) && !mayConfirmReads(this, savedTerm))) {
             return CompletableFuture.failedFuture(new NotLeaderException(null));
         }
         CompletableFuture<Long> read = new CompletableFuture<>();
@@ -341,12 +341,12 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
      * entry only after {@link #membersChanged}. With one new voter, JRaft also responds before the
      * leader has committed an entry in its term.
      */
-    boolean mayConfirmReads() {
-        List<RaftPeer> voters = members.voters();
-        GroupState published = state; // may lag behind JRaft by whole terms
+    public static boolean mayConfirmReads(RaftGroup<?> group, LongSupplier savedTerm) {
+        List<RaftPeer> voters = group.members().voters();
+        GroupState published = group.state(); // may lag behind JRaft by whole terms
         return published.role() == GroupState.Role.LEADER
                 && published.term() == savedTerm.getAsLong()
-                && (voters.isEmpty() || voters.contains(self));
+                && (voters.isEmpty() || voters.contains(group.self()));
     }
 
     /**

@@ -333,7 +333,7 @@ public final class JRaftHost implements RaftHost {
             throw new IllegalStateException("region " + group.region() + " could not be started");
         }
         CommitIndexRestorer.restore(node, group.replayEndIndex());
-        service.register(groupId, stored, group::mayConfirmReads);
+        service.register(groupId, stored, () -> JRaftGroup.mayConfirmReads(group, stored::term));
     }
 
     private <R> TransportOptions createNodeOptions(

@@ -20,7 +20,7 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Tracks a group's pending leadership transfers until the next leader is known. Thread-safe. */
-final class LeaderTransfers {
+public final class LeaderTransfers {
     private static final Duration WARM_UP = Duration.ofMinutes(2);
 
     /** Followers that connect within this time count as equally warm. */
@@ -33,7 +33,7 @@ final class LeaderTransfers {
     /** A pending transfer to the peer {@code to}, or to any other peer if that is null. */
     private record Transfer(@Nullable RaftPeer to, CompletableFuture<Void> done) {}
 
-    LeaderTransfers(RaftPeer self) {
+    public LeaderTransfers(RaftPeer self) {
         this.self = self;
     }
 
@@ -44,7 +44,7 @@ final class LeaderTransfers {
      * @param request requests the transfer; returns null if it started, otherwise the failure
      * @return a future that completes when the target is the leader
      */
-    synchronized CompletableFuture<Void> begin(
+    public synchronized CompletableFuture<Void> begin(
             @Nullable RaftPeer to, long term, Supplier<@Nullable RaftFailure> request) {
         long previousTerm = lastTerm;
         lastTerm = term;
@@ -100,13 +100,13 @@ final class LeaderTransfers {
      * Returns whether a transfer was requested in the term. If so, the target can be elected at any
      * time, even if the transfer has timed out and this replica is still the leader.
      */
-    boolean wasRequestedIn(long term) {
+    public boolean wasRequestedIn(long term) {
         return lastTerm == term;
     }
 
     /** Completes the pending transfers once a leader is known or the replica has failed. */
     @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // the list is copy-on-write
-    void onStateChanged(GroupState next) {
+    public void onStateChanged(GroupState next) {
         RaftPeer leader = next.leader();
         if (leader == null && next.role() != GroupState.Role.FAILED) {
             return;

@@ -40,6 +40,8 @@ final class Coverage {
                     "watch event Put",
                     "watch resumed from a cursor",
                     "snapshot installed",
+                    "entries applied in one batch",
+                    "entry committed before the leader stores it",
                     "snapshot recovers a replica",
                     "scheduler merge MERGE",
                     "fault CRASH",

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedClient;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.raft.RaftSettings;
 import io.flaredb.it.simulation.raft.SimulatedGroup;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
@@ -38,7 +39,12 @@ abstract class SimulatedScenario {
                         1,
                         world -> {
                             try (var started =
-                                    new SimulatedCluster(world, stores, List.of(), BYTES_PER_KEY)) {
+                                    new SimulatedCluster(
+                                            world,
+                                            stores,
+                                            List.of(),
+                                            BYTES_PER_KEY,
+                                            RaftSettings.PLAIN)) {
                                 cluster = started;
                                 world.run(SECOND / 2);
                                 scenario.run();

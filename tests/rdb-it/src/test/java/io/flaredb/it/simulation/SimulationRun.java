@@ -5,6 +5,7 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.fault.Nemesis;
+import io.flaredb.it.simulation.raft.RaftSettings;
 import io.flaredb.it.simulation.world.FailureLog;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.storage.FailPoint;
@@ -47,7 +48,9 @@ final class SimulationRun {
         List<Bytes> splitKeys =
                 Stream.of("c", "f").filter(unused -> world.chance(0.4)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
-        try (var cluster = new SimulatedCluster(world, stores, splitKeys, bytesPerKey)) {
+        try (var cluster =
+                new SimulatedCluster(
+                        world, stores, splitKeys, bytesPerKey, RaftSettings.random(world))) {
             Nemesis nemesis = new Nemesis(cluster, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {

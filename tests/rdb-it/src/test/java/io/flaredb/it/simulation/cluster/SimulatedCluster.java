@@ -1,6 +1,7 @@
 package io.flaredb.it.simulation.cluster;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.it.simulation.raft.RaftSettings;
 import io.flaredb.it.simulation.raft.SimulatedGroup;
 import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
@@ -17,7 +18,6 @@ import io.flaredb.server.watch.WatchLimits;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -45,21 +45,22 @@ public final class SimulatedCluster implements AutoCloseable {
      *
      * @param bytesPerKey the size that the schedulers see for each key
      */
-    public SimulatedCluster(World world, int storeCount, List<Bytes> splitKeys, long bytesPerKey) {
+    public SimulatedCluster(
+            World world,
+            int storeCount,
+            List<Bytes> splitKeys,
+            long bytesPerKey,
+            RaftSettings settings) {
         this.initialRegions = new InitialRegions(3, splitKeys);
         this.world = world;
         this.bytesPerKey = bytesPerKey;
         this.routeEvictionProbability = world.limit(1, 50, 0) / 100.0;
         this.watchLimits = chooseWatchLimits(world);
         this.network = new SimulatedNetwork(world);
+        world.trace("raft", settings.toString());
         this.pd = new SimulatedPd(world);
-        this.raft =
-                new SimulatedHost.Shared(
-                        network,
-                        new HashMap<>(),
-                        new HashMap<>(),
-                        world.between(40, 2_000),
-                        new ApplyChecker(world));
+        this.raft = new SimulatedHost.Shared(network, settings, new ApplyChecker(world));
+
         for (int id = 1; id <= storeCount; id++) {
             stores.add(new SimulatedStore(this, id));
         }

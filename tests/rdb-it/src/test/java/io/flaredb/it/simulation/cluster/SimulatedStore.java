@@ -62,6 +62,7 @@ public final class SimulatedStore {
                         .withStorage(new StorageOptions(1 << 20, 1 << 20, 8 << 20))
                         .withHeartbeatInterval(Duration.ofSeconds(1))
                         .withWatchLimits(cluster.watchLimits)
+                        .withLeaseReads(cluster.raft.settings().leaseReads())
                         .withInitialRegions(cluster.initialRegions);
         node =
                 StoreNode.open(

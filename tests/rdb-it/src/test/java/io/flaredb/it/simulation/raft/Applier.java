@@ -2,12 +2,11 @@ package io.flaredb.it.simulation.raft;
 
 import io.flaredb.it.simulation.world.SimulatedThread;
 import io.flaredb.raft.Entry;
-import io.flaredb.raft.GroupListener;
-import io.flaredb.raft.GroupState;
-import io.flaredb.raft.RaftConfiguration;
+import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.RaftOutcomeUnknownException;
-import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
+import io.flaredb.raft.group.CommitPositionWriter;
+import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.meta.ApplyState;
 import java.util.ArrayList;
@@ -16,75 +15,135 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The apply thread of a replica. It also reports changes of the leader, which therefore lag like
- * the entries.
+ * The apply thread of a replica. It also runs the reports of leader changes, which therefore lag
+ * like the entries.
  */
-final class Applier<R> {
+final class Applier<R> implements Executor {
     record Proposed<R>(@Nullable Object decoded, CompletableFuture<R> result) {}
 
-    final SimulatedThread thread;
     final StateMachine<R> machine;
-    final List<GroupListener> listeners = new ArrayList<>();
-    final Map<Long, Proposed<R>> proposals = new TreeMap<>(); // by log index
-    GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
-    RaftConfiguration members = RaftConfiguration.UNKNOWN;
+    final NavigableMap<Long, Proposed<R>> proposals = new TreeMap<>(); // by log index
+
+    /** The leader's next steps after its configuration entries, by log index. */
+    final NavigableMap<Long, Runnable> configurationSteps = new TreeMap<>();
+
+    /** As in SOFAJRaft, it advances only after all entries of a commit. */
     long appliedIndex;
 
-    private final SimulatedGroup<R> group;
-    private final NavigableMap<Long, CompletableFuture<Long>> reads = new TreeMap<>();
-    private CompletableFuture<GroupState> nextLeader = new CompletableFuture<>();
+    long applyingIndex;
+    long replayEndIndex;
 
-    Applier(SimulatedGroup<R> group, StateMachine<R> machine) {
+    private final SimulatedGroup<R> group;
+    private final SimulatedThread thread;
+    private final CommitPositionWriter commitPositions;
+    private final NavigableMap<Long, CompletableFuture<Long>> reads = new TreeMap<>();
+    private long startedIndex;
+    private @Nullable AtomicLong queuedCommit; // the last task in the queue, if that is a commit
+
+    Applier(SimulatedGroup<R> group, StoredReplica stored, StateMachine<R> machine) {
         this.group = group;
         this.machine = machine;
+        this.commitPositions = new CommitPositionWriter(stored);
         this.thread = group.process.newSerialExecutor("apply");
     }
 
-    void applyThrough(long index) {
-        List<Entry> batch = new ArrayList<>();
-        while (appliedIndex < index) {
-            RaftRecord entry = group.log.get(++appliedIndex);
-            if (entry.voters().isJoint()) { // SOFAJRaft reports no other configuration
-                apply(batch);
-                publish(entry.voters());
-            } else if (!entry.isConfiguration()
-                    && entry.index() > group.host.engine.appliedIndex(group.region())) {
-                Proposed<R> own = proposals.get(entry.index());
-                batch.add(
-                        new Entry(
-                                entry.index(),
-                                entry.term(),
-                                entry.command(),
-                                own == null ? null : own.decoded()));
-            }
-        }
-        apply(batch);
-        while (!reads.isEmpty() && reads.firstKey() <= appliedIndex) {
-            reads.pollFirstEntry().getValue().complete(appliedIndex);
-        }
-        if (appliedIndex - group.log.snapshot().index() >= group.host.shared.snapshotCount()) {
-            var unused = group.snapshot();
-        }
+    @Override
+    public void execute(Runnable task) {
+        queuedCommit = null;
+        thread.execute(task);
     }
 
-    private void apply(List<Entry> batch) {
+    void stall(long nanos) {
+        queuedCommit = null;
+        thread.stall(nanos);
+    }
+
+    /** Applies the entries up to an index later. Adjacent commits in the queue are merged. */
+    void onCommitted(long index) {
+        if (queuedCommit != null) {
+            queuedCommit.set(index);
+            return;
+        }
+        AtomicLong commit = new AtomicLong(index);
+        queuedCommit = commit;
+        thread.execute(() -> {
+            if (queuedCommit == commit) {
+                queuedCommit = null;
+            }
+            applyThrough(commit.get());
+        });
+    }
+
+    private void applyThrough(long index) {
+        // A step-down from now on no longer affects these entries.
+        Map<Long, Proposed<R>> own = removeThrough(proposals, index);
+        Map<Long, Runnable> steps = removeThrough(configurationSteps, index);
+        List<Entry> batch = new ArrayList<>();
+        while (startedIndex < index) {
+            RaftRecord entry = group.log.get(++startedIndex);
+            Proposed<R> proposal = own.get(entry.index());
+            if (entry.isConfiguration()) {
+                apply(batch, own);
+                if (entry.voters().isJoint()) { // SOFAJRaft reports no other configuration
+                    group.published.setMembers(entry.voters());
+                }
+                steps.getOrDefault(entry.index(), () -> {}).run();
+            } else if (entry.index() > group.host.engine.appliedIndex(group.region())) {
+                Object decoded = proposal == null ? null : proposal.decoded();
+                batch.add(new Entry(entry.index(), entry.term(), entry.command(), decoded));
+            } else if (proposal != null) {
+                group.process.world().fail("a proposal has an applied index: " + group);
+            }
+            if (batch.size() == group.host.shared.settings().maxBatchEntries()) {
+                apply(batch, own);
+            }
+        }
+        apply(batch, own);
+        advanceTo(index);
+        group.snapshots.saveIfDue();
+    }
+
+    private static <T> Map<Long, T> removeThrough(NavigableMap<Long, T> values, long index) {
+        Map<Long, T> removed = new TreeMap<>(values.headMap(index, true));
+        values.headMap(index, true).clear();
+        return removed;
+    }
+
+    /** Records that the state machine has everything up to an index, and releases the reads. */
+    void advanceTo(long index) {
+        appliedIndex = Math.max(appliedIndex, index);
+        startedIndex = Math.max(startedIndex, index);
+        removeThrough(reads, index).forEach((readIndex, read) -> read.complete(readIndex));
+    }
+
+    private void apply(List<Entry> batch, Map<Long, Proposed<R>> own) {
         if (batch.isEmpty()) {
             return;
         }
+        if (batch.size() > 1) {
+            group.process.world().reached("entries applied in one batch");
+        }
+        applyingIndex = batch.getFirst().index();
         List<R> results = machine.apply(List.copyOf(batch));
+        if (machine.replaysWithoutLeader() && batch.getLast().index() > replayEndIndex) {
+            commitPositions.save(batch.getLast());
+        }
         FailPoint.RESPONDING.reached();
         ApplyState after = group.host.engine.applyState(group.region());
         for (int i = 0; i < batch.size(); i++) {
             long index = batch.get(i).index();
             group.host.shared.listener().onApplied(group.region(), index, results.get(i), after);
-            Proposed<R> proposal = proposals.remove(index);
+            Proposed<R> proposal = own.get(index);
             if (proposal != null) {
                 proposal.result().complete(results.get(i));
             }
         }
+        applyingIndex = 0;
         batch.clear();
     }
 
@@ -94,38 +153,22 @@ final class Applier<R> {
                 : reads.computeIfAbsent(index, unused -> new CompletableFuture<>());
     }
 
-    void failProposals() {
+    /** Fails even the committed proposals, if this thread has not started on them. */
+    void onStepDown() {
         var unknown = new RaftOutcomeUnknownException("the leader has stepped down");
-        proposals
-                .values()
-                .forEach(each ->
-                        group.process.execute(() -> each.result().completeExceptionally(unknown)));
-        proposals.clear();
-    }
-
-    /** Completes when a leader is reported, or the replica stops. */
-    CompletableFuture<GroupState> nextLeader() {
-        return nextLeader;
-    }
-
-    void reportLeader(@Nullable RaftPeer leader, long term) {
-        var role = group.self().equals(leader) ? GroupState.Role.LEADER : GroupState.Role.FOLLOWER;
-        thread.execute(
-                () -> publish(new GroupState(role, leader, leader == null ? state.term() : term)));
-    }
-
-    void publish(GroupState next) {
-        state = next;
-        if (next.leader() != null || next.role() == GroupState.Role.FAILED) {
-            CompletableFuture<GroupState> waiting = nextLeader;
-            nextLeader = new CompletableFuture<>();
-            waiting.complete(next);
+        for (Proposed<R> each : proposals.values()) {
+            group.process.execute(() -> each.result().completeExceptionally(unknown));
         }
-        listeners.forEach(listener -> listener.stateChanged(next));
+        proposals.clear();
+        configurationSteps.clear();
     }
 
-    void publish(Voters voters) {
-        members = new RaftConfiguration(voters.current());
-        listeners.forEach(listener -> listener.membersChanged(members));
+    /** Applies the committed entries, and fails the reads that wait for others. */
+    void close() {
+        thread.drain();
+        var stopped = new GroupBusyException("the replica has stopped");
+        removeThrough(reads, Long.MAX_VALUE)
+                .values()
+                .forEach(read -> read.completeExceptionally(stopped));
     }
 }

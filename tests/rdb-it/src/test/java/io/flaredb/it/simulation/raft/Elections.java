@@ -35,7 +35,7 @@ final class Elections {
     private final LeaseVoteGuard guard;
     private final String groupId;
     private @Nullable Ballot ballot;
-    private long timeoutNanos;
+    private long timerStartNanos; // includes the random part of the timeout
 
     Elections(SimulatedGroup<?> group, LocalReplica stored) {
         this.group = group;
@@ -52,14 +52,12 @@ final class Elections {
     }
 
     void postpone() {
-        timeoutNanos =
-                group.process.nanoTime()
-                        + ELECTION_NANOS
-                        + group.process.random().nextLong(ELECTION_NANOS / 2);
+        timerStartNanos =
+                group.process.nanoTime() + group.process.random().nextLong(ELECTION_NANOS / 2);
     }
 
     void campaignIfDue() {
-        if (group.process.nanoTime() >= timeoutNanos) {
+        if (group.process.nanoTime() - timerStartNanos >= group.host.electionNanos) {
             campaign(/* isPreVote= */ true);
         }
     }

@@ -12,9 +12,10 @@ import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
-import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
+import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.raft.log.RaftLogEditor;
@@ -22,7 +23,9 @@ import io.flaredb.storage.RegionId;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,6 +35,9 @@ import org.jspecify.annotations.Nullable;
 public final class SimulatedGroup<R> implements RaftGroup<R> {
     static final long ELECTION_NANOS = SECOND;
     private static final long TICK_NANOS = 200 * MILLISECOND;
+    private static final long READ_TIMEOUT_NANOS = 2 * SECOND;
+    private static final long CATCH_UP_TIMEOUT_NANOS = 600 * SECOND;
+    private static final int MAX_QUEUED_PROPOSALS = 1_024;
 
     final SimulatedHost host;
     final SimulatedProcess process;
@@ -39,12 +45,16 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     final Applier<R> applier;
     final SnapshotTransfer snapshots;
     final Elections elections;
+    final PublishedState published;
     @Nullable SimulatedLeader leadership;
     long commitIndex;
 
     private final RegionId region;
     private final RaftPeer self;
+    private final StoredReplica stored;
     private final SimulatedThread appendThread;
+    private int queuedProposals;
+    private long maxAcceptedIndex = Long.MAX_VALUE;
     private boolean running;
     private @Nullable RaftPeer leader;
     private long disconnectedUntilNanos;
@@ -59,7 +69,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         this.process = host.process;
         this.region = region;
         this.self = self;
-        var stored =
+        this.stored =
                 new StoredReplica(
                         region,
                         self,
@@ -69,13 +79,15 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                         !initial.voters().isEmpty());
         this.log = new DurableLog(stored.log(), initial.voters());
         this.elections = new Elections(this, stored);
-        this.applier = new Applier<>(this, machine);
+        this.applier = new Applier<>(this, stored, machine);
+        this.published = new PublishedState(process, self);
         this.snapshots = new SnapshotTransfer(this);
         this.appendThread = process.newSerialExecutor("append");
     }
 
     void start() {
         running = true;
+        applier.replayEndIndex = stored.commitIndex();
         log.continueAfter(log.snapshot());
         if (log.lastIndex() < host.shared.committed().getOrDefault(self, 0L)) {
             process.world()
@@ -83,16 +95,22 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         }
         loadSnapshot();
         elections.postpone();
-        tick();
+        if (log.voters().all().equals(List.of(self))) {
+            elections.campaignAfter(log.term());
+        } else if (applier.replayEndIndex > commitIndex) {
+            process.world().reached("log replayed without a leader");
+            commit(applier.replayEndIndex);
+        }
+        process.after(TICK_NANOS, this::tick);
     }
 
     void loadSnapshot() {
         long index = log.snapshot().index();
         commitIndex = Math.max(commitIndex, index);
-        applier.appliedIndex = index;
         if (index > 0) {
-            applier.publish(log.snapshot().voters());
+            published.setMembers(log.snapshot().voters());
         }
+        applier.advanceTo(index);
     }
 
     boolean isRunning() {
@@ -106,12 +124,17 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     /** Makes this replica lag. */
     public void stallApply(long nanos) {
-        applier.thread.stall(nanos);
+        applier.stall(nanos);
     }
 
     /** Drops the Raft messages to this replica, but not to the rest of its store. */
     public void disconnect(long nanos) {
         disconnectedUntilNanos = process.nanoTime() + nanos;
+    }
+
+    /** Makes this replica miss the entries after an index, while it still hears its leader. */
+    public void acceptEntriesThrough(long index) {
+        maxAcceptedIndex = index;
     }
 
     /** Returns whether this replica is running and receives Raft messages. */
@@ -127,9 +150,17 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
                 : List.of(voters.current());
     }
 
-    /** Starts an election although the leader may be healthy. */
+    /**
+     * Starts an election although the leader may be healthy. Only the late request of a failed
+     * transfer can do that, so the leader gives up its lease as it would have for the transfer.
+     */
     public void forceElection() {
+        host.shared.leaselessTerms().merge(region, log.term(), Math::max);
         elections.onTransfer(log.term());
+    }
+
+    boolean isLogHeld() {
+        return leadership != null && leadership.isSendingSnapshot();
     }
 
     void trace(String text) {
@@ -161,7 +192,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         process.world().reached("leader elected");
         leader = self;
         leadership = new SimulatedLeader(this);
-        leadership.append(log.voters(), new byte[0]);
+        leadership.start();
     }
 
     void observeTerm(long term) {
@@ -173,6 +204,9 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
     void follow(long term, @Nullable RaftPeer next) {
         elections.endCampaign();
         if (leadership != null) {
+            if (leadership.isTransferring()) {
+                leader = null; // the start of the transfer was reported as its loss
+            }
             leadership.end();
             leadership = null;
             elections.postpone();
@@ -182,7 +216,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         }
         if (!Objects.equals(leader, next)) {
             leader = next;
-            applier.reportLeader(next, term);
+            applier.execute(() -> published.follow(next, term));
         }
     }
 
@@ -210,14 +244,18 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         } else if (log.termAt(previous) != request.previousTerm()) {
             respond(request, false, Math.min(previous - 1, log.lastIndex()));
         } else {
-            List<RaftRecord> added =
+            List<RaftRecord> received =
                     request.entries().stream()
+                            .takeWhile(entry -> entry.index() <= maxAcceptedIndex)
+                            .toList();
+            List<RaftRecord> added =
+                    received.stream()
                             .dropWhile(entry -> log.termAt(entry.index()) == entry.term())
                             .toList();
             if (!added.isEmpty()) {
                 log.append(added);
             }
-            long last = previous + request.entries().size();
+            long last = previous + received.size();
             commit(Math.min(last, request.commitIndex()));
             respond(request, true, last);
         }
@@ -237,15 +275,19 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     void commit(long index) {
         if (index > commitIndex && process.isAlive()) {
-            host.shared.committed().merge(self, index, Math::max);
+            host.shared.committed().merge(self, Math.min(index, log.storedIndex()), Math::max);
             commitIndex = index;
-            applier.thread.execute(() -> applier.applyThrough(index));
+            applier.onCommitted(index);
         }
+    }
+
+    private static ClosedException closed() {
+        return new ClosedException("the replica is not running");
     }
 
     private SimulatedLeader lead() {
         if (!running) {
-            throw new ClosedException("the replica is not running");
+            throw closed();
         }
         if (leadership == null || leadership.isTransferring()) {
             throw new NotLeaderException(state().leader());
@@ -260,54 +302,112 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public CompletableFuture<R> proposeInTerm(long term, byte[] bytes, @Nullable Object decoded) {
-        var notLeader = new NotLeaderException(state().leader());
-        if (state().role() != GroupState.Role.LEADER) {
-            return CompletableFuture.failedFuture(notLeader);
+        if (!running || state().role() != GroupState.Role.LEADER) {
+            return CompletableFuture.failedFuture(
+                    running ? new NotLeaderException(state().leader()) : closed());
         }
         CompletableFuture<R> result = new CompletableFuture<>();
+        if (queuedProposals == MAX_QUEUED_PROPOSALS
+                || process.world().chance(host.shared.settings().busyProbability())) {
+            process.world().reached("proposal rejected as busy");
+            process.execute(() ->
+                    result.completeExceptionally(new GroupBusyException("too many proposals")));
+            return result;
+        }
+        queuedProposals++;
         appendThread.execute(() -> {
+            queuedProposals--;
             if (isElected() && (term < 0 || term == log.term())) {
                 applier.proposals.put(log.lastIndex() + 1, new Applier.Proposed<>(decoded, result));
                 lead().append(Voters.NONE, bytes);
             } else {
-                result.completeExceptionally(notLeader);
+                RaftFailure rejection =
+                        leadership != null && !isElected()
+                                ? transferring()
+                                : new NotLeaderException(state().leader());
+                process.execute(() -> result.completeExceptionally(rejection));
             }
         });
         return result;
     }
 
+    private static GroupBusyException transferring() {
+        return new GroupBusyException("the leadership is being transferred");
+    }
+
+    /** Like {@link #lead}, for the operations that report a transfer as a busy group. */
+    private SimulatedLeader leadUnlessTransferring() {
+        if (leadership != null && leadership.isTransferring()) {
+            throw transferring();
+        }
+        return lead();
+    }
+
     @Override
     public CompletableFuture<Long> readIndex(Consistency consistency) {
-        RaftPeer known = leader;
-        if (known == null || state().leader() == null) {
-            return CompletableFuture.failedFuture(new NotLeaderException(null));
-        }
-        CompletableFuture<Long> index =
-                known.equals(self)
-                        ? Futures.started(() -> lead().confirmRead())
-                        : host.call(region, known, other -> other.lead().confirmRead());
-        CompletableFuture<Long> read =
-                index.exceptionally(
-                                unused -> {
-                                    throw new NotLeaderException(state().leader());
-                                })
-                        .thenCompose(applier::awaitApplied);
-        process.after(
-                2 * SECOND,
-                () -> read.completeExceptionally(new GroupBusyException("the read timed out")));
-        return read;
+        return readIndex(consistency, READ_TIMEOUT_NANOS);
     }
 
     @Override
     public CompletableFuture<Long> catchUp() {
-        return readIndex(Consistency.READ_INDEX);
+        return readIndex(Consistency.READ_INDEX, CATCH_UP_TIMEOUT_NANOS);
+    }
+
+    private CompletableFuture<Long> readIndex(Consistency consistency, long timeoutNanos) {
+        RaftPeer known = state().leader();
+        if (!running || known == null || (known.equals(self) && !mayConfirmReads())) {
+            return CompletableFuture.failedFuture(
+                    running ? new NotLeaderException(null) : closed());
+        }
+        boolean mayUseLease =
+                consistency == Consistency.LEASE
+                        && !published.transfers.wasRequestedIn(state().term());
+        CompletableFuture<Long> read =
+                CompletableFuture.supplyAsync(() -> requestReadIndex(mayUseLease), process)
+                        .thenCompose(Function.identity())
+                        .thenCompose(applier::awaitApplied);
+        process.after(
+                timeoutNanos,
+                () -> {
+                    if (!read.isDone()) {
+                        read.completeExceptionally(new GroupBusyException("the read timed out"));
+                    }
+                });
+        return read;
+    }
+
+    private boolean mayConfirmReads() {
+        return JRaftGroup.mayConfirmReads(this, log::term);
+    }
+
+    private CompletableFuture<Long> requestReadIndex(boolean mayUseLease) {
+        if (leadership != null || leader == null) {
+            return leadUnlessTransferring().confirmRead(mayUseLease);
+        }
+        return host.call(region, leader, other -> other.onReadIndexRequest(self))
+                .exceptionally(failure -> {
+                    throw switch (Futures.unwrap(failure)) {
+                        case GroupBusyException busy -> busy;
+                        case TimeoutException unused -> new GroupBusyException("no response");
+                        default -> new NotLeaderException(state().leader());
+                    };
+                });
+    }
+
+    private CompletableFuture<Long> onReadIndexRequest(RaftPeer follower) {
+        if (!mayConfirmReads()) {
+            throw new GroupBusyException("the replica cannot confirm reads now");
+        }
+        // An only voter responds without checking the follower's membership.
+        if (log.voters().current().size() > 1 && !log.voters().all().contains(follower)) {
+            throw new NotLeaderException(null);
+        }
+        return leadUnlessTransferring().confirmRead(/* mayUseLease= */ false);
     }
 
     @Override
     public CompletableFuture<Void> snapshot() {
-        return running
-                ? snapshots.save()
-                : CompletableFuture.failedFuture(new ClosedException("the replica is not running"));
+        return running ? snapshots.save() : CompletableFuture.failedFuture(closed());
     }
 
     @Override
@@ -327,26 +427,26 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public CompletableFuture<Void> transferLeadership(RaftPeer to) {
-        return to.equals(self)
+        return to.equals(self) && (isElected() || state().role() == GroupState.Role.LEADER)
                 ? CompletableFuture.completedFuture(null)
-                : Futures.started(() -> transfer(List.of(to)));
+                : transfer(to);
     }
 
     @Override
     public CompletableFuture<Void> transferLeadership() {
-        return Futures.started(() -> transfer(followersWithDiskSpace()));
+        return transfer(null);
     }
 
-    private CompletableFuture<Void> transfer(List<RaftPeer> targets) {
-        if (targets.isEmpty()) {
-            throw new GroupBusyException("no follower responds");
-        }
-        lead().transferTo(process.world().pick(targets));
-        return applier.nextLeader()
-                .thenAccept(next -> {
-                    if (next.leader() == null || !targets.contains(next.leader())) {
-                        throw new RaftOutcomeUnknownException(
-                                "the target did not become the leader");
+    private CompletableFuture<Void> transfer(@Nullable RaftPeer to) {
+        return published.transfers.begin(
+                to,
+                state().term(),
+                () -> {
+                    try {
+                        leadUnlessTransferring().transferTo(to);
+                        return null;
+                    } catch (RaftFailure rejection) {
+                        return rejection;
                     }
                 });
     }
@@ -359,10 +459,7 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public CompletableFuture<List<RaftPeer>> aliveVoters() {
-        long delayNanos =
-                leadership == null
-                        ? 0
-                        : leadership.sinceNanos + ELECTION_NANOS - process.nanoTime();
+        long delayNanos = published.leaderSinceNanos + ELECTION_NANOS - process.nanoTime();
         return CompletableFuture.supplyAsync(
                 () -> voters().stream().filter(lead()::isAlive).toList(),
                 task -> process.after(delayNanos, task));
@@ -382,16 +479,18 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public void addListener(GroupListener listener) {
-        applier.listeners.add(listener);
-        listener.stateChanged(state());
+        published.addListener(listener);
     }
 
     @Override
     public void close() {
+        if (isElected()) {
+            lead().wakeSuccessor();
+        }
         running = false;
         follow(log.term(), null);
-        applier.thread.drain();
-        applier.publish(new GroupState(GroupState.Role.FAILED, null, state().term()));
+        applier.close();
+        published.close();
         elections.close();
         host.groups.remove(region, this);
     }
@@ -408,12 +507,12 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public GroupState state() {
-        return applier.state;
+        return published.state;
     }
 
     @Override
     public RaftConfiguration members() {
-        return applier.members;
+        return published.members;
     }
 
     @Override
@@ -423,12 +522,17 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public long term() {
-        return log.term();
+        return state().term() != 0 ? state().term() : log.term();
     }
 
     @Override
     public long applyingIndex() {
-        return 0;
+        return applier.applyingIndex;
+    }
+
+    @Override
+    public boolean isReplaying() {
+        return !running || applier.appliedIndex < applier.replayEndIndex;
     }
 
     @Override
@@ -438,12 +542,16 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
 
     @Override
     public boolean canReadLocally() {
-        return false;
+        return published.isOnlyVoter
+                && isElected()
+                && state().role() == GroupState.Role.LEADER
+                && state().term() == log.term();
     }
 
     @Override
     public boolean hasLostQuorum() {
-        return false;
+        return state().leader() == null
+                && process.nanoTime() - published.leaderKnownNanos > 3 * ELECTION_NANOS;
     }
 
     @Override

@@ -15,6 +15,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import io.grpc.BindableService;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -35,20 +36,26 @@ public final class SimulatedHost implements RaftHost {
      *
      * @param hosts the latest host of each store ID
      * @param committed the last committed index that each peer has stored
-     * @param snapshotCount the number of entries after which a log is compacted
+     * @param leaselessTerms the last term of each region in which a fault has forced an election
      */
     public record Shared(
             SimulatedNetwork network,
             Map<Long, SimulatedHost> hosts,
             Map<RaftPeer, Long> committed,
-            long snapshotCount,
-            ApplyListener listener) {}
+            Map<RegionId, Long> leaselessTerms,
+            RaftSettings settings,
+            ApplyListener listener) {
+        public Shared(SimulatedNetwork network, RaftSettings settings, ApplyListener listener) {
+            this(network, new HashMap<>(), new HashMap<>(), new HashMap<>(), settings, listener);
+        }
+    }
 
     final Shared shared;
     final SimulatedProcess process;
     final StorageEngine engine;
     final LeaseVoteGuard voteGuard;
     final Map<RegionId, SimulatedGroup<?>> groups = new LinkedHashMap<>();
+    long electionNanos = SimulatedGroup.ELECTION_NANOS;
     private final long storeId;
 
     public SimulatedHost(
@@ -77,6 +84,11 @@ public final class SimulatedHost implements RaftHost {
             group.start();
         }
         return group;
+    }
+
+    /** Changes the timeout after which the replicas campaign, step down or give up on a peer. */
+    public void setElectionTimeout(long nanos) {
+        electionNanos = nanos;
     }
 
     void send(RegionId region, RaftPeer to, Consumer<SimulatedGroup<?>> message) {
@@ -120,11 +132,13 @@ public final class SimulatedHost implements RaftHost {
 
     @Override
     public CompletableFuture<Boolean> compactLogs() {
+        boolean isHeld = groups.values().stream().anyMatch(SimulatedGroup::isLogHeld);
         return CompletableFuture.allOf(
                         groups.values().stream()
+                                .filter(group -> !group.isLogHeld())
                                 .map(SimulatedGroup::snapshot)
                                 .toArray(CompletableFuture<?>[]::new))
-                .handle((unused, unused2) -> true);
+                .handle((unused, unused2) -> !isHeld);
     }
 
     @Override

@@ -24,6 +24,9 @@ import org.jspecify.annotations.Nullable;
  * can be ahead of the snapshot's position.
  */
 final class SnapshotTransfer {
+    private static final long FLUSH_DELAY_NANOS = 20 * MILLISECOND;
+    private static final int MAX_HELD_LOG_FACTOR = 64;
+
     private record Export(RaftRecord position, SnapshotFiles files, byte[] metadata) {}
 
     private final SimulatedGroup<?> group;
@@ -43,13 +46,23 @@ final class SnapshotTransfer {
         return fetching;
     }
 
+    /** A follower that installs a snapshot postpones the compaction, up to a limit. */
+    void saveIfDue() {
+        long threshold =
+                group.host.shared.settings().snapshotCount()
+                        * (group.isLogHeld() ? MAX_HELD_LOG_FACTOR : 1);
+        if (group.applier.appliedIndex - group.log.snapshot().index() >= threshold) {
+            var unused = group.snapshot();
+        }
+    }
+
     CompletableFuture<Void> save() {
         if (saving || fetching) {
             return CompletableFuture.failedFuture(
                     new GroupBusyException("another snapshot is in progress"));
         }
         saving = true;
-        return CompletableFuture.supplyAsync(this::appliedPosition, group.applier.thread)
+        return CompletableFuture.supplyAsync(this::appliedPosition, group.applier)
                 .thenAcceptAsync(
                         position -> {
                             if (group.isRunning() && position.index() > 0) {
@@ -59,7 +72,7 @@ final class SnapshotTransfer {
                                 group.log.compact(position);
                             }
                         },
-                        group.process)
+                        task -> group.process.after(FLUSH_DELAY_NANOS, task))
                 .whenComplete((unused, unused2) -> saving = false);
     }
 
@@ -94,7 +107,12 @@ final class SnapshotTransfer {
 
     private CompletableFuture<Export> fetch(RaftPeer from, long minIndex) {
         Executor download =
-                task -> group.process.after(world.between(MILLISECOND, 3 * SECOND), task);
+                task ->
+                        group.process.after(
+                                world.between(
+                                        MILLISECOND,
+                                        group.host.shared.settings().maxDownloadNanos()),
+                                task);
         return group.host
                 .call(group.region(), from, source -> source.snapshots.export(minIndex))
                 .thenApply(this::check)
@@ -121,15 +139,16 @@ final class SnapshotTransfer {
         fetching = true;
         fetch(leader, position.index())
                 .whenComplete((export, unused) ->
-                        group.applier.thread.execute(() -> {
+                        group.applier.execute(() -> {
                             if (export != null
                                     && group.isRunning()
                                     && position.index() > group.applier.appliedIndex) {
                                 install(export, position);
                                 group.loadSnapshot();
+                            } else {
+                                nextFetchNanos = world.nowNanos() + SECOND / 2;
                             }
                             fetching = false;
-                            nextFetchNanos = world.nowNanos() + SECOND / 2;
                         }));
     }
 
@@ -177,6 +196,9 @@ final class SnapshotTransfer {
                 () -> machine.onSnapshotInstalled(export.metadata()));
         group.log.continueAfter(position);
         world.reached("snapshot installed");
+        if (state.appliedIndex() > position.index()) {
+            world.reached("snapshot has data beyond its position");
+        }
         if (!before.equals(machine.range())) {
             world.reached(
                     before.intersect(machine.range()).equals(before)
