@@ -375,7 +375,10 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
                 peer,
                 () ->
                         changeConfiguration(next -> {
-                            next.addPeer(PeerIdCodec.of(peer));
+                            // JRaft would list a voter twice, and followers reject such an entry.
+                            if (!next.contains(PeerIdCodec.of(peer))) {
+                                next.addPeer(PeerIdCodec.of(peer));
+                            }
                             return next;
                         }));
     }

@@ -170,7 +170,9 @@ public interface RaftGroup<R> extends AutoCloseable {
      */
     CompletableFuture<Void> snapshot();
 
-    /** Adds a voter after it has caught up with the leader. Leader only. */
+    /**
+     * Adds a voter after it has caught up with the leader, unless it is one already. Leader only.
+     */
     CompletableFuture<Void> addPeer(RaftPeer peer);
 
     /**
@@ -189,7 +191,7 @@ public interface RaftGroup<R> extends AutoCloseable {
 
     /**
      * Transfers leadership to the given peer. During the transfer, proposals are rejected with
-     * {@link GroupBusyException}.
+     * {@link NotLeaderException}, or with {@link GroupBusyException} while {@link #state} lags.
      *
      * @return a future that completes when the target is the leader. It fails with {@link
      *     RaftOutcomeUnknownException} if the target is not elected within an election timeout, in
