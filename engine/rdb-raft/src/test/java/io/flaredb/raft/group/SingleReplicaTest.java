@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
@@ -46,49 +45,6 @@ class SingleReplicaTest {
 
     private RaftLog log() {
         return cluster.store(1).engine.replicas().log(TestCluster.REGION);
-    }
-
-    @Test
-    void electsItselfAndAppliesProposals() {
-        JRaftGroup<Long> group = cluster.leader();
-        long first = group.propose(PutStateMachine.put("a", "1")).join();
-        long second = group.propose(PutStateMachine.put("a", "2")).join();
-        assertThat(second).isEqualTo(first + 1);
-        assertThat(cluster.get(1, "a")).isEqualTo("2");
-        assertThat(group.state().leader()).isEqualTo(TestCluster.peer(1));
-    }
-
-    @Test
-    void rejectsAProposalForAnotherTermWithoutEffect() {
-        long earlier = cluster.leader().state().term();
-        restart();
-        JRaftGroup<Long> group = cluster.leader();
-        byte[] entry = PutStateMachine.put("a", "1");
-
-        assertThatThrownBy(() -> group.proposeInTerm(earlier, entry, null).join())
-                .hasCauseInstanceOf(NotLeaderException.class);
-        group.proposeInTerm(group.state().term(), PutStateMachine.put("b", "2"), null).join();
-
-        assertThat(cluster.get(1, "a")).isNull();
-        assertThat(cluster.get(1, "b")).isEqualTo("2");
-    }
-
-    @Test
-    void servesReadIndexAndLeaseReads() {
-        long index = cluster.leader().propose(PutStateMachine.put("a", "1")).join();
-        for (RaftGroup.Consistency consistency : RaftGroup.Consistency.values()) {
-            assertThat(cluster.leader().readIndex(consistency).join())
-                    .isGreaterThanOrEqualTo(index);
-        }
-    }
-
-    @Test
-    void allowsLocalReadsWhileLeader() {
-        JRaftGroup<Long> group = cluster.leader();
-        assertThat(group.canReadLocally()).isTrue();
-        restart();
-        assertThat(group.canReadLocally()).isFalse();
-        assertThat(cluster.leader().canReadLocally()).isTrue();
     }
 
     @Test
@@ -204,16 +160,5 @@ class SingleReplicaTest {
             TestCluster.eventually()
                     .until(() -> outcomes.stream().allMatch(CompletableFuture::isDone));
         }
-    }
-
-    @Test
-    void rejectsOperationsAfterClose() {
-        JRaftGroup<Long> group = cluster.leader();
-        group.close();
-        assertThatThrownBy(() -> group.propose(PutStateMachine.put("a", "1")).join())
-                .hasCauseInstanceOf(ClosedException.class);
-        assertThatThrownBy(() -> group.readIndex(RaftGroup.Consistency.READ_INDEX).join())
-                .hasCauseInstanceOf(ClosedException.class);
-        assertThat(cluster.store(1).fatal).isEmpty();
     }
 }

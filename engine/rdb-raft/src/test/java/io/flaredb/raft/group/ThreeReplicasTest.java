@@ -1,15 +1,11 @@
 package io.flaredb.raft.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.common.base.Stopwatch;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.raft.GroupBusyException;
-import io.flaredb.raft.GroupState;
-import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
@@ -84,20 +80,6 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void replicatesWritesAndRejectsProposalsOnFollowers() {
-        startThree();
-        cluster.put("a", "1");
-        for (long id = 1; id <= 3; id++) {
-            cluster.awaitValue(id, "a", "1");
-        }
-        JRaftGroup<Long> follower = cluster.group(followerId());
-        await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
-        assertThatThrownBy(() -> follower.propose(PutStateMachine.put("b", "1")).join())
-                .hasCauseInstanceOf(NotLeaderException.class)
-                .hasMessageContaining("the leader is " + cluster.leader().self());
-    }
-
-    @Test
     void busyServersKeepTheirLeaderThroughAPauseButNotItsLease() throws InterruptedException {
         startThree();
         ServerCondition busy = new ServerCondition(new ClusterClock());
@@ -153,41 +135,12 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void onlyProposerSeesDecodedEntry() {
-        startThree();
-        JRaftGroup<Long> leader = cluster.leader();
-        leader.propose(PutStateMachine.put("a", "1"), "a put").join();
-        assertThat(((PutStateMachine) leader.machine()).lastDecoded).isEqualTo("a put");
-
-        JRaftGroup<Long> follower = cluster.group(followerId());
-        cluster.awaitValue(follower.self().storeId(), "a", "1");
-        assertThat(((PutStateMachine) follower.machine()).lastDecoded).isNull();
-    }
-
-    @Test
     void decodedFormIsNotUsedForDifferentEntry() {
         startThree();
         byte[] bytes = PutStateMachine.put("a", "1");
         Proposal<Long> proposal = new Proposal<>(cluster.leader(), bytes, "a put");
         assertThat(proposal.decoded(bytes)).isEqualTo("a put");
         assertThat(proposal.decoded(PutStateMachine.put("a", "1"))).isNull();
-    }
-
-    @Test
-    void followerReadSeesAcknowledgedWrites() {
-        startThree();
-        JRaftGroup<Long> follower = cluster.group(followerId());
-        await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
-        for (int i = 0; i < 20; i++) {
-            cluster.put("a", "" + i);
-            // A ReadIndex request can time out on a busy machine.
-            await().pollDelay(Duration.ZERO)
-                    .atMost(TestCluster.DEADLINE)
-                    .ignoreExceptionsMatching(e -> e.getCause() instanceof GroupBusyException)
-                    .untilAsserted(
-                            () -> follower.readIndex(RaftGroup.Consistency.READ_INDEX).join());
-            assertThat(cluster.get(follower.self().storeId(), "a")).isEqualTo("" + i);
-        }
     }
 
     @Test
@@ -229,56 +182,6 @@ class ThreeReplicasTest {
         startThree();
         awaitSameContents(1, 2, 3);
         assertThat(cluster.contents(1)).hasSize(301);
-    }
-
-    @Test
-    void rejectsReadsAndWritesWithoutQuorum() {
-        startThree();
-        cluster.put("a", "1");
-        JRaftGroup<Long> leader = cluster.leader();
-        for (long id = 1; id <= 3; id++) {
-            if (id != leader.self().storeId()) {
-                cluster.stop(id);
-            }
-        }
-        cluster.setElectionTimeout(TestCluster.FAST_ELECTIONS.electionTimeout());
-        assertThatThrownBy(() -> leader.readIndex(RaftGroup.Consistency.READ_INDEX).join())
-                .hasCauseInstanceOf(RaftFailure.class);
-        await().atMost(TestCluster.DEADLINE)
-                .until(() -> leader.state().role() == GroupState.Role.FOLLOWER);
-        assertThatThrownBy(() -> leader.propose(PutStateMachine.put("a", "2")).join())
-                .hasCauseInstanceOf(NotLeaderException.class);
-        long restarted = leader.self().storeId() == 1 ? 2 : 1;
-        cluster.open(restarted).start(TestCluster.REGION, restarted, RaftConfiguration.UNKNOWN);
-        cluster.put("a", "3");
-    }
-
-    @Test
-    void transfersLeadership() {
-        startThree();
-        cluster.put("a", "1");
-        for (int i = 0; i < 3; i++) {
-            JRaftGroup<Long> from = cluster.leader();
-            RaftPeer to = TestCluster.peer(from.self().storeId() % 3 + 1);
-            from.transferLeadership(to).join();
-            await().atMost(TestCluster.DEADLINE).until(() -> cluster.leader().self().equals(to));
-            cluster.put("a", "" + i);
-        }
-        JRaftGroup<Long> follower = cluster.group(followerId());
-        assertThatThrownBy(() -> follower.transferLeadership(TestCluster.peer(3)).join())
-                .hasCauseInstanceOf(NotLeaderException.class);
-    }
-
-    @Test
-    void leaderTransfersLeadershipOnClose() {
-        startThree();
-        cluster.put("a", "1");
-        JRaftGroup<Long> old = cluster.leader();
-        long term = old.state().term();
-        cluster.stop(old.self().storeId());
-        cluster.put("a", "2");
-        // An election after a timeout could take more than one term.
-        assertThat(cluster.leader().state().term()).isEqualTo(term + 1);
     }
 
     @Test

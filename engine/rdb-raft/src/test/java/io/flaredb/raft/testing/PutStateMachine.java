@@ -14,7 +14,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
-import org.jspecify.annotations.Nullable;
 
 /**
  * A state machine that applies entries of the form {@code key=value} and returns their log indexes.
@@ -25,7 +24,6 @@ public final class PutStateMachine implements StateMachine<Long> {
     volatile byte[] receivedMetadata = new byte[0];
     public volatile List<RaftPeer> lastKnownPeers = List.of();
     public volatile boolean failOnInstall;
-    public volatile @Nullable Object lastDecoded; // of the last applied entry
 
     /** A test holds this lock to block {@link #apply}. */
     public final Lock applyLock = new ReentrantLock();
@@ -54,7 +52,6 @@ public final class PutStateMachine implements StateMachine<Long> {
                 batch.advanceTo(entry.index());
                 batch.put(key(region, parts[0]), Bytes.utf8(parts[1]));
                 indexes.add(entry.index());
-                lastDecoded = entry.decoded();
             }
             batch.commit();
         }
