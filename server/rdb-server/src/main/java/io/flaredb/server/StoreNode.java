@@ -212,7 +212,8 @@ public final class StoreNode implements AutoCloseable {
                         engine,
                         new LeaseLookup(this::cluster),
                         options.environment().newMetricGroup(),
-                        onFatal);
+                        onFatal,
+                        options.attachmentIndexBytes());
         this.snapshots =
                 new SnapshotCoordinator(
                         loop, router, this::cluster, options.environment().newMetricGroup());

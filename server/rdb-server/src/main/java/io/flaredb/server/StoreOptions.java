@@ -1,5 +1,6 @@
 package io.flaredb.server;
 
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadLimits;
@@ -34,6 +35,7 @@ import java.util.function.Consumer;
  * @param pdCandidate whether the store's process can also run a member of the placement driver
  * @param readLimits the thread and memory limits for reads
  * @param watchLimits the limits for watches and their history
+ * @param attachmentIndexBytes the memory for the index from leases to their keys
  * @param environment the clock, metrics registry and credentials
  */
 public record StoreOptions(
@@ -51,6 +53,7 @@ public record StoreOptions(
         Map<String, String> labels,
         ReadLimits readLimits,
         WatchLimits watchLimits,
+        int attachmentIndexBytes,
         ServerEnvironment environment) {
 
     public StoreOptions {
@@ -85,6 +88,7 @@ public record StoreOptions(
                 Map.of(),
                 ReadLimits.DEFAULT,
                 WatchLimits.DEFAULT,
+                (int) HeapBudget.ATTACHED_KEYS.bytes(),
                 ServerEnvironment.DEFAULT);
     }
 
@@ -144,6 +148,10 @@ public record StoreOptions(
         return with(draft -> draft.watchLimits = value);
     }
 
+    public StoreOptions withAttachmentIndexBytes(int value) {
+        return with(draft -> draft.attachmentIndexBytes = value);
+    }
+
     public StoreOptions withEnvironment(ServerEnvironment value) {
         return with(draft -> draft.environment = value);
     }
@@ -170,6 +178,7 @@ public record StoreOptions(
         private Map<String, String> labels;
         private ReadLimits readLimits;
         private WatchLimits watchLimits;
+        private int attachmentIndexBytes;
         private ServerEnvironment environment;
 
         Draft(StoreOptions from) {
@@ -187,6 +196,7 @@ public record StoreOptions(
             labels = from.labels;
             readLimits = from.readLimits;
             watchLimits = from.watchLimits;
+            attachmentIndexBytes = from.attachmentIndexBytes;
             environment = from.environment;
         }
 
@@ -206,6 +216,7 @@ public record StoreOptions(
                     labels,
                     readLimits,
                     watchLimits,
+                    attachmentIndexBytes,
                     environment);
         }
     }

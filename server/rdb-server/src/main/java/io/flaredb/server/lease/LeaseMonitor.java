@@ -92,18 +92,9 @@ public final class LeaseMonitor implements AutoCloseable {
      * Creates a monitor without starting a thread.
      *
      * @param onCorruption called if the expiry index is corrupt
+     * @param maxIndexBytes the memory for the attached keys of all regions
      */
     public LeaseMonitor(
-            ControlLoop loop,
-            StorageEngine engine,
-            LeaseLookup lookup,
-            MetricGroup metrics,
-            Consumer<Throwable> onCorruption) {
-        this(loop, engine, lookup, metrics, onCorruption, (int) HeapBudget.ATTACHED_KEYS.bytes());
-    }
-
-    /** Creates a monitor with a custom memory budget. Visible for tests. */
-    LeaseMonitor(
             ControlLoop loop,
             StorageEngine engine,
             LeaseLookup lookup,

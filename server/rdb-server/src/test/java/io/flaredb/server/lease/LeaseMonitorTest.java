@@ -324,7 +324,8 @@ class LeaseMonitorTest {
                         node.engine(),
                         new LeaseLookup(node::cluster),
                         ServerEnvironment.DEFAULT.newMetricGroup(),
-                        unused -> {})) {
+                        unused -> {},
+                        1 << 20)) {
             ScanPage<Bytes> first = monitor.keys(LEASE, List.of(region.range()));
 
             assertThat(first.entries()).isEmpty();

@@ -35,7 +35,12 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads and writes CAS keys with every kind of request and expiry, and records the results. */
 final class KeyActions {
-    private static final long TIMEOUT_NANOS = 20 * SECOND;
+    private static final long READ_TIMEOUT_NANOS = 5 * SECOND;
+
+    /**
+     * A write of unknown outcome could explain any later loss of its key, so writes never give up.
+     */
+    private static final long WRITE_TIMEOUT_NANOS = 1_000 * SECOND;
 
     private enum Expiry {
         NONE,
@@ -58,9 +63,12 @@ final class KeyActions {
     private final LeaseActions leases;
     private final List<Expiry> expiries;
     private final double deleteShare;
-    private final double abandonedShare;
+    private final double stallingShare;
     private final long maxValueBytes;
     private int lastValue;
+    private int writesInFlight;
+    private @Nullable LeaseHistory focus;
+    private long focusEndNanos;
 
     KeyActions(
             SimulatedCluster cluster,
@@ -78,15 +86,32 @@ final class KeyActions {
             expiries.addAll(Collections.nCopies(3, Expiry.LEASE));
         }
         this.deleteShare = world.pick(List.of(0.0, 0.1, 0.4));
-        this.abandonedShare = world.pick(List.of(0.0, 0.1, 0.5));
+        this.stallingShare = world.pick(List.of(0.0, 0.1, 0.5));
         this.maxValueBytes = prefersLeases ? 9 : world.pick(List.of(9L, 3_000L, 40_000L));
+    }
+
+    /** Makes the next writes prefer a lease and its keys. */
+    void focusOn(LeaseHistory lease) {
+        focus = lease;
+        focusEndNanos = world.nowNanos() + 10 * MILLISECOND;
+    }
+
+    private @Nullable LeaseHistory chooseFocus() {
+        return world.nowNanos() < focusEndNanos && world.chance(0.5) ? focus : null;
+    }
+
+    private List<KeyHistory> candidateKeys() {
+        LeaseHistory lease = chooseFocus();
+        List<KeyHistory> attached =
+                keys.stream().filter(key -> lease != null && key.mayBeAttachedTo(lease)).toList();
+        return attached.isEmpty() ? keys : attached;
     }
 
     /** Reads a key, and returns the put that has created its version, or null. */
     CompletableFuture<@Nullable Write> read(SimulatedClient client, KeyHistory key) {
         long sentNanos = world.nowNanos();
         var request = CasGetRequest.newBuilder().setKey(key.bytes()).build();
-        return client.execute(KvMethod.CAS_GET, request, Bytes.utf8(key.name), TIMEOUT_NANOS)
+        return client.execute(KvMethod.CAS_GET, request, Bytes.utf8(key.name), READ_TIMEOUT_NANOS)
                 .thenApply(response -> {
                     process.trace("get " + key + ": version " + response.getVersion());
                     return key.onRead(sentNanos, response);
@@ -94,11 +119,11 @@ final class KeyActions {
     }
 
     CompletableFuture<?> put(SimulatedClient client) {
-        return put(client, world.pick(keys));
+        return put(client, newPut(world.pick(candidateKeys()), Write.ANY, null));
     }
 
-    CompletableFuture<?> put(SimulatedClient client, KeyHistory key) {
-        Write write = newPut(key, Write.ANY, null);
+    private CompletableFuture<?> put(SimulatedClient client, Write write) {
+        KeyHistory key = write.key;
         var request =
                 CasPutRequest.newBuilder()
                         .setKey(key.bytes())
@@ -118,7 +143,7 @@ final class KeyActions {
     }
 
     CompletableFuture<?> swap(SimulatedClient client) {
-        KeyHistory key = world.pick(keys);
+        KeyHistory key = world.pick(candidateKeys());
         return read(client, key).thenCompose(current -> swap(client, newWrite(key, current)));
     }
 
@@ -163,6 +188,15 @@ final class KeyActions {
                                                 response.hasSwapped(),
                                                 response.hasLeaseEnded(),
                                                 response.getSwapped().getVersionsList())));
+    }
+
+    /** Attaches a few keys to a lease. */
+    CompletableFuture<?> attach(SimulatedClient client, LeaseHistory lease) {
+        return CompletableFuture.allOf(
+                world.pickSome(keys).stream()
+                        .limit(3)
+                        .map(key -> put(client, newPut(key, Write.ANY, null, Expiry.LEASE, lease)))
+                        .toArray(CompletableFuture<?>[]::new));
     }
 
     /** The response to a commit has no versions, so a read follows. */
@@ -220,7 +254,7 @@ final class KeyActions {
     /** Returns conditional or unconditional writes of a few keys, in key order. */
     private CompletableFuture<List<Write>> newWrites(SimulatedClient client) {
         List<KeyHistory> chosen =
-                world.pickSome(keys).stream()
+                world.pickSome(candidateKeys()).stream()
                         .sorted(Comparator.comparing(key -> key.name))
                         .toList();
         if (world.chance(0.5)) {
@@ -255,8 +289,21 @@ final class KeyActions {
 
     /** Creates a put. It can keep the lifetime of the expected version, if there is one. */
     private Write newPut(KeyHistory key, long expectedVersion, Write.@Nullable Lifetime kept) {
-        Expiry kind = world.pick(expiries);
-        LeaseHistory lease = leases.choose();
+        LeaseHistory focused = chooseFocus();
+        return newPut(
+                key,
+                expectedVersion,
+                kept,
+                world.pick(expiries),
+                focused == null ? leases.choose() : focused);
+    }
+
+    private Write newPut(
+            KeyHistory key,
+            long expectedVersion,
+            Write.@Nullable Lifetime kept,
+            Expiry kind,
+            @Nullable LeaseHistory lease) {
         ExpiryChange expiry =
                 ExpiryChange.newBuilder().setNone(NoExpiry.getDefaultInstance()).build();
         Write.Lifetime lifetime = Write.Lifetime.PERMANENT;
@@ -307,8 +354,8 @@ final class KeyActions {
     }
 
     /**
-     * Sends some writes from a client that dies soon. Neither a retry nor a later request of its
-     * session then fences a delayed attempt.
+     * Sends writes until they have a response, but waits only a few seconds for it. Some come from
+     * a client that stalls after a timeout, so that no retry fences their delayed attempt.
      */
     private <Q, R> CompletableFuture<?> send(
             SimulatedClient client,
@@ -319,12 +366,28 @@ final class KeyActions {
         writes.forEach(write -> write.key.onSent(write));
         process.trace("sends " + writes);
         Bytes first = Bytes.utf8(writes.getFirst().key.name);
-        CompletableFuture<R> call =
-                world.chance(abandonedShare)
-                        ? new SimulatedClient(cluster, process)
-                                .execute(method, request, first, 50 * MILLISECOND)
-                        : client.execute(method, request, first, TIMEOUT_NANOS);
-        return call.thenApply(toOutcome).thenAccept(outcome -> record(writes, outcome));
+        SimulatedClient sender = client;
+        if (world.chance(stallingShare)) {
+            sender = new SimulatedClient(cluster, process);
+            sender.setStallAfterTimeout(world.between(2 * SECOND, 15 * SECOND));
+        }
+        CompletableFuture<Void> finished = new CompletableFuture<>();
+        process.after(world.between(SECOND / 5, 3 * SECOND), () -> finished.complete(null));
+        writesInFlight++;
+        sender.execute(method, request, first, WRITE_TIMEOUT_NANOS)
+                .thenAccept(response -> record(writes, toOutcome.apply(response)))
+                .whenComplete((unused, failure) -> {
+                    if (failure != null) {
+                        world.fail(writes + " failed", failure);
+                    }
+                    writesInFlight--;
+                    finished.complete(null);
+                });
+        return finished;
+    }
+
+    boolean hasWritesInFlight() {
+        return writesInFlight > 0;
     }
 
     private void record(List<Write> writes, Outcome outcome) {

@@ -210,7 +210,12 @@ final class KeyHistory {
         if (newest == null || !newest.isPut()) {
             return;
         }
-        List<Write> removable = latestPuts(sentNanos).filter(this::mayBeRemoved).toList();
+        // A later creation presupposes a removal, and so cannot explain it.
+        List<Write> removable =
+                latestPuts(sentNanos)
+                        .filter(put -> put == newest.put() || put.expectedVersion != 0)
+                        .filter(this::mayBeRemoved)
+                        .toList();
         if (removable.isEmpty()) {
             fail("has disappeared after the " + newest);
         } else if (removable.size() == 1 && deletionsOf(removable.getFirst()).findAny().isEmpty()) {

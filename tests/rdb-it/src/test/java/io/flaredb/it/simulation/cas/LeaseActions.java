@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -24,27 +25,38 @@ final class LeaseActions {
     /** A lease with this TTL outlives the run. */
     private static final long LONG_TTL_MILLIS = 3_600_000;
 
-    private static final Duration TIMEOUT = Duration.ofSeconds(20);
+    private static final Duration TIMEOUT = Duration.ofSeconds(5);
 
     private final SimulatedProcess process;
     private final World world;
     private final List<String> letters;
     private final List<LeaseHistory> leases = new ArrayList<>();
+    private final BiConsumer<SimulatedClient, LeaseHistory> onExtended;
     private final long maxTtlMillis;
     private final int maxLive;
     private int grants;
 
-    LeaseActions(SimulatedProcess process, List<String> letters) {
+    /** Creates the actions. They report each lease that they have granted or renewed. */
+    LeaseActions(
+            SimulatedProcess process,
+            List<String> letters,
+            BiConsumer<SimulatedClient, LeaseHistory> onExtended) {
+        this.onExtended = onExtended;
         this.process = process;
         this.world = process.world();
         this.letters = letters;
         this.maxTtlMillis = world.between(1_001, 10_000);
-        this.maxLive = (int) world.between(1, 8);
+        this.maxLive = (int) world.between(2, 10);
     }
 
     /** Returns a lease that is believed to be alive, sometimes any other, or null. */
     @Nullable LeaseHistory choose() {
-        List<LeaseHistory> candidates = world.chance(0.9) ? live() : leases;
+        List<LeaseHistory> candidates =
+                world.chance(0.9)
+                        ? live().stream()
+                                .filter(lease -> !lease.mayHaveEnded() || world.chance(0.1))
+                                .toList()
+                        : leases;
         return candidates.isEmpty() ? null : world.pick(candidates);
     }
 
@@ -61,21 +73,30 @@ final class LeaseActions {
         if (live().size() >= maxLive) {
             return read(client, live());
         }
+        return grant(
+                client, world.chance(0.1) ? LONG_TTL_MILLIS : world.between(1_000, maxTtlMillis));
+    }
+
+    CompletableFuture<LeaseHistory> grant(SimulatedClient client, long ttlMillis) {
         // Split keys start with a letter, so the leases are spread over the regions.
         String prefix = world.pick(letters) + world.pick(List.of("/a", "/z")) + (10_000 + ++grants);
-        long ttlMillis = world.chance(0.1) ? LONG_TTL_MILLIS : world.between(1_000, maxTtlMillis);
         long sentNanos = world.nowNanos();
         return requests(client)
                 .grant(Bytes.utf8(prefix), ttlMillis)
-                .thenAccept(response -> {
+                .thenApply(response -> {
                     Bytes id = Bytes.wrap(response.getLeaseId().toByteArray());
                     leases.add(new LeaseHistory(world, id, ttlMillis, sentNanos));
                     process.trace(leases.getLast() + " is granted for " + ttlMillis + " ms");
+                    onExtended.accept(client, leases.getLast());
+                    return leases.getLast();
                 });
     }
 
     CompletableFuture<?> renew(SimulatedClient client) {
-        List<LeaseHistory> chosen = chooseSeveral();
+        return renew(client, chooseSeveral());
+    }
+
+    CompletableFuture<?> renew(SimulatedClient client, List<LeaseHistory> chosen) {
         long sentNanos = world.nowNanos();
         return requests(client)
                 .keepAlive(idsOf(chosen))
@@ -87,6 +108,7 @@ final class LeaseActions {
                         } else {
                             world.reached("lease renewed");
                             chosen.get(i).onAlive(sentNanos, chosen.get(i).ttlMillis, "renewal");
+                            onExtended.accept(client, chosen.get(i));
                         }
                     }
                 });
@@ -103,7 +125,7 @@ final class LeaseActions {
         return read(client, chooseSeveral());
     }
 
-    private CompletableFuture<?> read(SimulatedClient client, List<LeaseHistory> chosen) {
+    CompletableFuture<?> read(SimulatedClient client, List<LeaseHistory> chosen) {
         long sentNanos = world.nowNanos();
         return requests(client)
                 .get(idsOf(chosen))

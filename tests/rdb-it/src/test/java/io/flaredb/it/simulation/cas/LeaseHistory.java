@@ -91,6 +91,11 @@ final class LeaseHistory {
         }
     }
 
+    /** Returns the time for which the lease must still last, which may be negative. */
+    long guaranteedNanos() {
+        return guaranteedUntilNanos - world.nowNanos();
+    }
+
     boolean hasEnded() {
         return endedNanos != NEVER;
     }

@@ -68,6 +68,7 @@ public final class SimulatedClient implements ClusterClient {
     private final NavigableMap<Bytes, Route> routes = new TreeMap<>();
     private final double evictionProbability;
     private long lastSequence;
+    private long stallNanos;
 
     public SimulatedClient(SimulatedCluster cluster, SimulatedProcess process) {
         this.cluster = cluster;
@@ -79,6 +80,11 @@ public final class SimulatedClient implements ClusterClient {
                         .setClientId(world.random().nextLong())
                         .setSessionStartMs(world.clock(0).currentTimeMillis())
                         .build();
+    }
+
+    /** Delays the retry of each attempt that has no response. */
+    public void setStallAfterTimeout(long nanos) {
+        stallNanos = nanos;
     }
 
     /** Executes a request in the region of a key. After a failure, its outcome is unknown. */
@@ -234,7 +240,10 @@ public final class SimulatedClient implements ClusterClient {
                         result.completeExceptionally(new UnavailableException("timed out"));
                     } else {
                         long next = Math.min(2 * backoffNanos, 300 * MILLISECOND);
-                        process.after(backoffNanos, () -> retry(endNanos, next, attempt, result));
+                        boolean isSilent = Futures.unwrap(failure) instanceof TimeoutException;
+                        process.after(
+                                backoffNanos + (isSilent ? stallNanos : 0),
+                                () -> retry(endNanos, next, attempt, result));
                     }
                 });
     }
@@ -454,8 +463,11 @@ public final class SimulatedClient implements ClusterClient {
     @Override
     public CompletableFuture<Void> readLeases(
             Collection<Bytes> leaseIds, BiConsumer<Bytes, LeaseStatus> each, Deadline deadline) {
+        // The lease can end before its reader acts on the result.
+        long delayNanos = world.chance(0.1) ? world.between(MILLISECOND, 2 * SECOND) : 0;
         return new LeaseRequests(new SimulatedSender(this), deadline)
-                .get(List.copyOf(leaseIds), each);
+                .get(List.copyOf(leaseIds), each)
+                .thenRunAsync(() -> {}, task -> process.after(delayNanos, task));
     }
 
     @Override

@@ -63,6 +63,7 @@ public final class SimulatedStore {
                         .withHeartbeatInterval(Duration.ofSeconds(1))
                         .withWatchLimits(cluster.watchLimits)
                         .withLeaseReads(cluster.raft.settings().leaseReads())
+                        .withAttachmentIndexBytes((int) world.limit(1, 1_000, 1 << 20))
                         .withInitialRegions(cluster.initialRegions);
         node =
                 StoreNode.open(
