@@ -44,7 +44,7 @@ final class SimulationRun {
     }
 
     private static void run(World world) {
-        int stores = world.pick(List.of(3, 3, 4, 4, 5, 6));
+        int stores = world.pick(List.of(3, 3, 4, 5, 6, 7));
         List<Bytes> splitKeys =
                 Stream.of("c", "f").filter(unused -> world.chance(0.4)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);

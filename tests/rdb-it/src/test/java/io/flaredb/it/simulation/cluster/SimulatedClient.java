@@ -18,6 +18,7 @@ import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.net.flow.Deadline;
@@ -143,7 +144,9 @@ public final class SimulatedClient implements ClusterClient {
                                 .setRegionId(region.getId())
                                 .setRegionEpoch(region.getEpoch())
                                 .build());
-        world.setRegion(new RegionId(region.getId()));
+        if (cluster.storeOf(process) == null) {
+            world.setCause(new Cause(method.name(), new RegionId(region.getId())));
+        }
         return cluster.call(
                         method.name(),
                         process,
@@ -395,7 +398,7 @@ public final class SimulatedClient implements ClusterClient {
 
         private void sendLocally(LocalAttempt<R> local) {
             unrejectedAttempts++;
-            world.setRegion(new RegionId(local.regionId()));
+            world.setCause(new Cause(method.name(), new RegionId(local.regionId())));
             CompletableFuture<Boolean> ended =
                     Futures.started(() -> local.start(isWrite(method) ? id : null))
                             .handle((response, failure) -> {

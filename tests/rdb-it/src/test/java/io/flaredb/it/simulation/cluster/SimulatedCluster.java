@@ -38,6 +38,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final long bytesPerKey;
     final WatchLimits watchLimits;
     final double routeEvictionProbability;
+    long transitions;
     BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, unused2) -> {};
 
     /**
@@ -54,7 +55,7 @@ public final class SimulatedCluster implements AutoCloseable {
         this.initialRegions = new InitialRegions(3, splitKeys);
         this.world = world;
         this.bytesPerKey = bytesPerKey;
-        this.routeEvictionProbability = world.limit(1, 50, 0) / 100.0;
+        this.routeEvictionProbability = world.limit(10, 90, 5) / 100.0;
         this.watchLimits = chooseWatchLimits(world);
         this.network = new SimulatedNetwork(world);
         world.trace("raft", settings.toString());
@@ -87,6 +88,21 @@ public final class SimulatedCluster implements AutoCloseable {
 
     public void observe(BiConsumer<SimulatedStore, Procedure.Transition> observer) {
         onTransition = onTransition.andThen(observer);
+    }
+
+    /** Returns the number of state transitions of all procedures so far. */
+    public long transitions() {
+        return transitions;
+    }
+
+    /** Returns the store whose current incarnation is a process, or null for a client or the PD. */
+    public @Nullable SimulatedStore storeOf(SimulatedProcess process) {
+        for (SimulatedStore store : stores) {
+            if (store.process() == process) {
+                return store;
+            }
+        }
+        return null;
     }
 
     public SimulatedStore store(long id) {

@@ -4,6 +4,7 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.raft.SimulatedHost;
+import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.rpc.ServerEnvironment;
@@ -108,7 +109,8 @@ public final class SimulatedStore {
         }
         String name = transition.procedure() + " " + transition.state();
         world.reached(name);
-        world.setRegion(transition.region());
+        world.setCause(new Cause(name, transition.region()));
+        cluster.transitions++;
         process.trace(
                 "region " + transition.region() + " " + name + describe(transition.failure()));
         if (transition.state() instanceof Procedure.End) {

@@ -6,6 +6,7 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.raft.SimulatedGroup;
+import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.region.RegionPeer;
@@ -26,14 +27,14 @@ final class FaultInjector {
 
     private final SimulatedCluster cluster;
     private final World world;
-    private final Supplier<String> stepKinds;
+    private final Supplier<Step.Kind> stepKinds;
 
     /** Each of these completes when its fault ends. */
     private final List<CompletableFuture<Boolean>> active = new ArrayList<>();
 
     private int crashes;
 
-    FaultInjector(SimulatedCluster cluster, Supplier<String> stepKinds) {
+    FaultInjector(SimulatedCluster cluster, Supplier<Step.Kind> stepKinds) {
         this.cluster = cluster;
         this.world = cluster.world;
         this.stepKinds = stepKinds;
@@ -93,7 +94,7 @@ final class FaultInjector {
                 disconnect(group, 10 * SECOND, ended);
                 compactWithout(replica, 3, ended);
             }
-            case LAGGING_REPLICA -> hold(store, "apply thread", ended);
+            case LAGGING_REPLICA -> hold(store, new Step.Kind("apply", Step.Type.THREAD), ended);
             case SLOW_STEP -> hold(store, stepKinds.get(), ended);
             case FLUSH -> {
                 store.process().execute(() -> store.node().engine().replicas().flush());
@@ -142,8 +143,7 @@ final class FaultInjector {
         ended.thenRun(cluster.network.block(links));
     }
 
-    private void hold(SimulatedStore store, String kind, CompletableFuture<?> ended) {
-        store.process().trace("holds each " + kind);
+    private void hold(SimulatedStore store, Step.Kind kind, CompletableFuture<?> ended) {
         ended.thenRun(
                 world.steps.hold(
                         step -> step.process() == store.process() && step.kind().equals(kind)));

@@ -4,7 +4,11 @@ import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import io.flaredb.it.simulation.world.Cause;
+import io.flaredb.it.simulation.world.World;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -20,7 +24,31 @@ record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable Re
         return new Focus(cluster, cluster.stores, null);
     }
 
-    boolean hits() {
+    /**
+     * Returns a focus on the region for which a store works, or else on any of its regions. It has
+     * that store or another member, and sometimes a second one.
+     */
+    static Focus around(SimulatedCluster cluster, SimulatedStore store, @Nullable Cause cause) {
+        World world = cluster.world;
+        RegionId region =
+                cause != null
+                        ? cause.region()
+                        : none(cluster).pickReplica(store.replicas()).map(RegionPeer::id).orElse(null);
+        List<SimulatedStore> members = new ArrayList<>(List.of(store));
+        cluster.replicas().stream()
+                .filter(each -> each.id().equals(region))
+                .map(cluster::storeOf)
+                .forEach(members::add);
+        SimulatedStore first = world.chance(0.6) ? store : world.pick(members);
+        SimulatedStore second = world.chance(0.4) ? world.pick(members) : first;
+        return new Focus(cluster, Stream.of(first, second).distinct().toList(), region);
+    }
+
+    Optional<RegionPeer> leader() {
+        return cluster.leaders().stream().filter(each -> each.id().equals(region)).findFirst();
+    }
+
+    private boolean hits() {
         return cluster.world.chance(HIT_PROBABILITY);
     }
 

@@ -10,6 +10,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.function.Supplier;
 
@@ -22,13 +23,13 @@ record LivenessChecker(SimulatedCluster cluster) {
     private static final int TIMEOUT_SECONDS = 90;
     private static final int CHECKS_PER_SECOND = 4;
 
-    /** Waits until each region that has a quorum without some stores has a leader without them. */
-    void awaitLeadersWithout(List<SimulatedStore> unreachable) {
-        awaitStoresOtherThan(unreachable);
+    /** Waits until each region that has a quorum without a store has a leader without it. */
+    void awaitLeadersWithout(SimulatedStore unreachable) {
+        awaitStoresOtherThan(List.of(unreachable));
         await(() -> {
             List<RegionPeer> live =
                     cluster.replicas().stream()
-                            .filter(each -> !unreachable.contains(cluster.storeOf(each)))
+                            .filter(each -> cluster.storeOf(each) != unreachable)
                             .toList();
             return live.stream()
                     .filter(each -> lacksLeaderDespiteQuorum(each, live))
@@ -38,9 +39,7 @@ record LivenessChecker(SimulatedCluster cluster) {
         });
     }
 
-    /**
-     * Any replica can have the most recent log, so the configurations of all must have a quorum.
-     */
+    /** The voter with the most recent log can win if its configuration has a quorum. */
     private static boolean lacksLeaderDespiteQuorum(RegionPeer replica, List<RegionPeer> live) {
         List<SimulatedGroup<?>> groups =
                 live.stream()
@@ -49,17 +48,17 @@ record LivenessChecker(SimulatedCluster cluster) {
                         .filter(SimulatedGroup::isConnected)
                         .toList();
         List<RaftPeer> peers = groups.stream().map(SimulatedGroup::self).toList();
-        List<List<RaftPeer>> voterSets =
-                groups.stream()
-                        .flatMap(group -> group.voterSets().stream())
-                        .filter(voters -> !voters.isEmpty())
-                        .toList();
-        return !voterSets.isEmpty()
-                && groups.stream().noneMatch(SimulatedGroup::isElected)
-                && voterSets.stream()
-                        .allMatch(voters ->
-                                2 * voters.stream().filter(peers::contains).count()
-                                        > voters.size());
+        return groups.stream().noneMatch(SimulatedGroup::isElected)
+                && groups.stream()
+                        .filter(group -> group.voterSets().getFirst().contains(group.self()))
+                        .max(Comparator.comparing(SimulatedGroup::lastEntry))
+                        .filter(best ->
+                                best.voterSets().stream().allMatch(each -> isQuorum(peers, each)))
+                        .isPresent();
+    }
+
+    private static boolean isQuorum(List<RaftPeer> peers, List<RaftPeer> voters) {
+        return 2 * voters.stream().filter(peers::contains).count() > voters.size();
     }
 
     /** Waits until every route has a leader, and every replica is in a route. */

@@ -7,6 +7,7 @@ import com.google.common.collect.Sets;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.fault.SimulatedOperator.Command;
+import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
@@ -44,8 +45,6 @@ public final class Nemesis {
                             EnumSet.range(FailPoint.DESTROY_MARKED, FailPoint.DESTROYED)),
                     Set.of(FailPoint.INSTALL_HALF_INGESTED));
 
-    private static final long MAX_EPISODE_NANOS = 20 * SECOND;
-
     private final SimulatedCluster cluster;
     private final World world;
     private final Trigger trigger;
@@ -54,10 +53,9 @@ public final class Nemesis {
     private final LivenessChecker liveness;
     private final List<Fault> faults;
     private final List<List<Command>> commandGroups;
-    private final Set<String> stepKinds = new LinkedHashSet<>();
+    private final Set<Step.Kind> stepKinds = new LinkedHashSet<>();
     private final Map<FailPoint, Long> hitsUntilCrash = new EnumMap<>(FailPoint.class);
     private @Nullable Episode triggered;
-    private long transitions;
     private boolean crashesAtFailPoints;
 
     /** Creates a nemesis that splits the regions at and inside some prefixes. */
@@ -76,7 +74,6 @@ public final class Nemesis {
             }
         }
         world.steps.observe(this::onStep);
-        cluster.observe(this::onTransition);
     }
 
     private static boolean isInEveryWrite(FailPoint point) {
@@ -96,17 +93,17 @@ public final class Nemesis {
             setNoise(stallProbability, lossProbability, true);
             Episode episode = awaitTrigger();
             if (episode != null) {
-                episode.run(() -> true);
-                if (world.chance(0.4)) {
+                run(episode, () -> true);
+                if (world.chance(0.6)) {
                     setNoise(0, 0, false);
-                    checkLiveness(episode.focus);
+                    checkLiveness(episode.focus());
                 }
             }
             operator.checkProtectedPrefixes();
         }
         setNoise(0, 0, false);
         world.trace("faults", "stopped");
-        world.runWhile(MAX_EPISODE_NANOS, () -> !cluster.pd.process().isAlive());
+        world.runWhile(Episode.MAX_NANOS, () -> !cluster.pd.process().isAlive());
         cluster.pd.setFailsInNextCommit(false);
         operator.restoreSettings();
     }
@@ -132,42 +129,53 @@ public final class Nemesis {
         return triggered;
     }
 
+    private void run(Episode episode, BooleanSupplier condition) {
+        List<Command> commands =
+                world.pickAbout(0.7, commandGroups).stream().flatMap(List::stream).toList();
+        episode.run(faults, commands, condition);
+    }
+
     private void checkLiveness(Focus focus) {
-        world.trace("faults", "isolates " + focus + " until the others have leaders");
-        CompletableFuture<Boolean> ended = new CompletableFuture<>();
-        injector.partition(focus.stores(), ended);
-        liveness.awaitLeadersWithout(focus.stores());
-        ended.complete(true);
+        if (world.chance(0.5)) {
+            SimulatedStore lost =
+                    focus.leader()
+                            .filter(unused -> world.chance(0.7))
+                            .map(cluster::storeOf)
+                            .orElseGet(() -> world.pick(cluster.stores));
+            world.trace("faults", "isolates " + lost.process().host() + " until the others have leaders");
+            CompletableFuture<Boolean> ended = new CompletableFuture<>();
+            injector.partition(List.of(lost), ended);
+            liveness.awaitLeadersWithout(lost);
+            ended.complete(true);
+        }
         world.trace("faults", "waits for the membership to settle");
         liveness.awaitMembership();
         world.reached("liveness checked");
     }
 
-    private @Nullable SimulatedStore storeOf(SimulatedProcess process) {
-        for (SimulatedStore store : cluster.stores) {
-            if (store.process() == process) {
-                return store;
-            }
-        }
-        return null;
-    }
-
     private void onStep(Step step) {
-        SimulatedStore store = storeOf(step.process());
+        SimulatedStore store = cluster.storeOf(step.process());
         if (store != null) {
             stepKinds.add(step.kind());
-            if (trigger.fires(step.kind())) {
-                triggered = new Episode(step.kind(), store, step.region());
+            Cause cause = step.cause();
+            if (trigger.fires(List.of(step.kind(), cause == null ? "" : cause.name()))) {
+                triggered = newEpisode(store, step.kind(), step.kind());
             }
         }
     }
 
-    private void onTransition(SimulatedStore store, Procedure.Transition transition) {
-        transitions++;
-        String state = transition.procedure() + " " + transition.state();
-        if (trigger.fires(state)) {
-            triggered = new Episode(state, store, transition.region());
-        }
+    private Episode newEpisode(SimulatedStore store, Object event, Step.@Nullable Kind held) {
+        Cause cause = world.cause();
+        Focus focus = Focus.around(cluster, store, cause);
+        world.trace(
+                "faults",
+                "episode on %s starts at %s of %s%s"
+                        .formatted(
+                                focus,
+                                event,
+                                store.process().host(),
+                                cause == null ? "" : " for " + cause.name()));
+        return new Episode(injector, operator, focus, held);
     }
 
     /** Crashes or preempts the store that has reached a fail point, or does nothing. */
@@ -185,7 +193,7 @@ public final class Nemesis {
             world.reached("crash at " + point);
             store.process().trace("reaches " + point);
             store.crash(world.between(10 * MILLISECOND, 5 * SECOND));
-        } else if (PREEMPTIBLE.contains(point) && store.isUp() && trigger.fires(point.name())) {
+        } else if (PREEMPTIBLE.contains(point) && store.isUp() && trigger.fires(point)) {
             preempt(store, point);
         }
     }
@@ -205,96 +213,6 @@ public final class Nemesis {
                                                 .noneMatch(each ->
                                                         each.state().name().equals("DESTROYING")));
         world.reached("fault PREEMPTION");
-        new Episode(point.name(), store, world.region()).run(mayWait);
-    }
-
-    private final class Episode {
-        private final Focus focus;
-        private final Runnable releaseSteps;
-
-        /** Holds steps at once, because the one that has fired the trigger is about to run. */
-        Episode(String event, SimulatedStore store, @Nullable RegionId cause) {
-            RegionId region = cause;
-            if (store.replicas().stream().noneMatch(each -> each.id().equals(cause))) {
-                region =
-                        Focus.none(cluster)
-                                .pickReplica(store.replicas())
-                                .map(RegionPeer::id)
-                                .orElse(null);
-            }
-            focus = new Focus(cluster, pickVictims(store, region), region);
-
-            Set<String> held = new LinkedHashSet<>();
-            held.add(event);
-            double share = world.pick(List.of(0.0, 0.1, 0.3));
-            stepKinds.stream().filter(unused -> world.chance(share)).forEach(held::add);
-            List<SimulatedProcess> victims =
-                    focus.stores().stream().map(SimulatedStore::process).toList();
-            releaseSteps =
-                    world.steps.hold(step ->
-                            (victims.contains(step.process()) && held.contains(step.kind())));
-            world.reached("episode");
-            world.trace(
-                    "faults",
-                    "episode at %s of %s; holds %s on %s"
-                            .formatted(event, store.process().host(), held, focus));
-        }
-
-        /** Returns the store or another one with the region, and sometimes a second one. */
-        private List<SimulatedStore> pickVictims(SimulatedStore store, @Nullable RegionId region) {
-            List<SimulatedStore> members = new ArrayList<>(List.of(store));
-            cluster.replicas().stream()
-                    .filter(each -> each.id().equals(region))
-                    .map(cluster::storeOf)
-                    .forEach(members::add);
-            SimulatedStore first = world.chance(0.5) ? store : world.pick(members);
-            return Stream.of(first, world.chance(0.3) ? world.pick(members) : first)
-                    .distinct()
-                    .toList();
-        }
-
-        void run(BooleanSupplier mayContinue) {
-            List<Fault> usedFaults = world.pickSome(faults);
-            List<Command> usedCommands =
-                    world.pickAbout(0.7, commandGroups).stream().flatMap(List::stream).toList();
-            double commandShare = world.pick(List.of(0.0, 0.5, 0.8, 1.0));
-            long maxWaitNanos = world.between(20 * MILLISECOND, 4 * SECOND);
-            long endNanos = world.nowNanos() + MAX_EPISODE_NANOS;
-
-            if (world.chance(commandShare)) {
-                injector.inject(world.pick(usedFaults), focus, MAX_EPISODE_NANOS);
-            }
-            for (long left = world.between(2, 60);
-                    left > 0 && world.nowNanos() < endNanos && mayContinue.getAsBoolean();
-                    left--) {
-                if (world.chance(0.3)) {
-                    world.wakeClients();
-                    world.runWhile(world.between(MILLISECOND / 2, 20 * MILLISECOND), mayContinue);
-                }
-                CompletableFuture<?> action =
-                        world.chance(commandShare)
-                                ? operator.issue(world.pick(usedCommands), focus)
-                                : injector.inject(
-                                        world.pick(usedFaults),
-                                        focus,
-                                        world.between(maxWaitNanos / 4, 2 * maxWaitNanos));
-                await(action, maxWaitNanos, mayContinue);
-            }
-            world.trace("faults", "episode ends");
-            injector.endAll();
-            releaseSteps.run();
-        }
-
-        /** Waits until an action has ended, or for one of its transitions, or for a random time. */
-        private void await(
-                CompletableFuture<?> action, long maxNanos, BooleanSupplier mayContinue) {
-            long last = world.chance(0.3) ? transitions + world.between(1, 16) : Long.MAX_VALUE;
-            world.runWhile(
-                    maxNanos,
-                    () -> !action.isDone() && transitions < last && mayContinue.getAsBoolean());
-            if (transitions < last && world.chance(0.5)) {
-                world.runWhile(world.between(MILLISECOND, maxNanos), mayContinue);
-            }
-        }
+        run(newEpisode(store, point, null), mayWait);
     }
 }

@@ -1,5 +1,10 @@
 package io.flaredb.it.simulation.fault;
 
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+
+import io.flaredb.storage.RegionId;
+import java.util.Objects;
+import java.util.concurrent.TimeoutException;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
@@ -19,6 +24,11 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import java.util.ArrayList;
+import java.util.function.Supplier;
+import io.flaredb.bytes.KeyRange;
+import org.jspecify.annotations.Nullable;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
 
 /** Issues administrative commands, which race with each other and with the schedulers. */
 final class SimulatedOperator {
@@ -27,6 +37,8 @@ final class SimulatedOperator {
         MERGE,
         ADD_PEER,
         REMOVE_PEER,
+        /** Moves the regions of a range to a random set of stores, in as many steps as needed. */
+        RELOCATE,
         TRANSFER_LEADER,
         TOGGLE_DECOMMISSION,
         TOGGLE_PROTECTION
@@ -37,10 +49,13 @@ final class SimulatedOperator {
             List.of(
                     List.of(Command.SPLIT, Command.MERGE),
                     List.of(Command.ADD_PEER, Command.REMOVE_PEER),
+                    List.of(Command.RELOCATE),
                     List.of(Command.TRANSFER_LEADER),
                     List.of(Command.TOGGLE_DECOMMISSION),
                     List.of(Command.TOGGLE_PROTECTION, Command.SPLIT, Command.MERGE));
 
+    private static final int MAX_FAILURES = 12;
+    private static final long RETRY_NANOS = 300 * MILLISECOND;
     private static final CompletableFuture<?> DONE = CompletableFuture.completedFuture(null);
 
     private final SimulatedCluster cluster;
@@ -50,12 +65,13 @@ final class SimulatedOperator {
     private final int maxRegions;
     private final int minPeers;
     private final int maxPeers;
+    private @Nullable Layout goal;
 
     SimulatedOperator(SimulatedCluster cluster, List<String> prefixes) {
         this.cluster = cluster;
         this.world = cluster.world;
         this.splitKeys =
-                world.pickSome(prefixes).stream()
+                world.pickAbout(0.15, prefixes).stream()
                         .flatMap(prefix -> Stream.of(prefix, prefix + "/m"))
                         .map(Bytes::utf8)
                         .toList();
@@ -97,9 +113,10 @@ final class SimulatedOperator {
         return switch (command) {
             case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
             case MERGE ->
-                    onLeader(focus, each -> !each.range().endExclusive().isEmpty(), this::merge);
+                    onLeader(focus, each -> mergeSourceOf(each) != null, this::merge);
             case ADD_PEER -> addPeer(focus);
             case REMOVE_PEER -> removePeer(focus);
+            case RELOCATE -> onLeader(focus, unused -> true, leader -> relocate(leader, focus));
             case TRANSFER_LEADER ->
                     onLeader(
                             focus,
@@ -128,29 +145,131 @@ final class SimulatedOperator {
     }
 
     private List<Bytes> keysIn(RegionPeer leader) {
-        return splitKeys.stream()
-                .filter(leader.range()::contains)
-                .filter(key -> !key.equals(leader.range().startInclusive()))
-                .toList();
+        return splitKeys.stream().filter(key -> isInside(key, leader)).toList();
+    }
+
+    private static boolean isInside(Bytes key, RegionPeer leader) {
+        return leader.range().contains(key) && !key.equals(leader.range().startInclusive());
     }
 
     private CompletableFuture<?> split(RegionPeer leader) {
         if (cluster.leaders().size() >= maxRegions) {
             return DONE;
         }
-        Bytes key = world.pick(keysIn(leader));
+        return split(leader, world.pick(keysIn(leader)));
+    }
+
+    private CompletableFuture<?> split(RegionPeer leader, Bytes key) {
         trace("split region " + leader.id() + " at " + key);
         return nodeOf(leader).rangeChanges().split(leader, key, world.chance(0.8));
     }
 
+    private @Nullable RegionPeer mergeSourceOf(RegionPeer leader) {
+        Bytes end = leader.range().endExclusive();
+        return nodeOf(leader).regions().stream()
+                .filter(each -> !end.isEmpty() && each.range().startInclusive().equals(end))
+                .filter(each -> Layout.storesOf(each).equals(Layout.storesOf(leader)))
+                .findFirst()
+                .orElse(null);
+    }
+
     private CompletableFuture<?> merge(RegionPeer leader) {
-        for (RegionPeer source : nodeOf(leader).regions()) {
-            if (source.range().startInclusive().equals(leader.range().endExclusive())) {
-                trace("merge region " + source.id() + " into region " + leader.id());
-                return nodeOf(leader).rangeChanges().merge(leader, source.id().value());
+        RegionId source = Objects.requireNonNull(mergeSourceOf(leader)).id();
+        trace("merge region " + source + " into region " + leader.id());
+        return nodeOf(leader).rangeChanges().merge(leader, source.value());
+    }
+
+    private CompletableFuture<?> relocate(RegionPeer leader, Focus focus) {
+        List<Long> candidates = new ArrayList<>(cluster.stores.stream().map(SimulatedStore::id).toList());
+        if (world.chance(0.7)) { // they may not respond
+            focus.stores().forEach(store -> candidates.remove(Long.valueOf(store.id())));
+        }
+        if (world.chance(0.4)) {
+            candidates.removeAll(Layout.storesOf(leader));
+        }
+        List<Long> stores =
+                world.pickAbout(
+                        world.pick(List.of(0.3, 0.6, 0.9)),
+                        candidates.isEmpty() ? Layout.storesOf(leader) : candidates);
+        KeyRange range = world.chance(0.5) ? leader.range() : KeyRange.ALL;
+        return pursue(new Layout(range, stores, world.pick(stores)), /* asOneRegion= */ false);
+    }
+
+    /** Issues commands until the range of a layout is one region with that layout again. */
+    CompletableFuture<?> restore(Layout layout) {
+        return pursue(layout, /* asOneRegion= */ true);
+    }
+
+    /** Issues no more commands for a relocation or a restore. */
+    void abandonLayout() {
+        goal = null;
+    }
+
+    private CompletableFuture<?> pursue(Layout layout, boolean asOneRegion) {
+        trace((asOneRegion ? "restore " : "relocate ") + layout);
+        goal = layout;
+        CompletableFuture<Boolean> ended = new CompletableFuture<>();
+        advance(layout, asOneRegion, MAX_FAILURES, ended);
+        return ended;
+    }
+
+    private void advance(
+            Layout layout, boolean asOneRegion, int failuresLeft, CompletableFuture<Boolean> ended) {
+        List<RegionPeer> leaders =
+                cluster.leaders().stream()
+                        .filter(each -> !each.range().intersect(layout.range()).isEmpty())
+                        .toList();
+        List<Supplier<CompletableFuture<?>>> commands = new ArrayList<>();
+        leaders.forEach(each -> commands.addAll(commandsToward(layout, asOneRegion, each)));
+        if (goal != layout || failuresLeft == 0 || (commands.isEmpty() && !leaders.isEmpty())) {
+            ended.complete(true);
+            return;
+        }
+        CompletableFuture<?> issued =
+                commands.isEmpty()
+                        ? CompletableFuture.failedFuture(new TimeoutException("no leader"))
+                        : world.pick(commands).get();
+        issued.whenComplete((unused, failure) ->
+                world.after(
+                        failure == null ? MILLISECOND : RETRY_NANOS,
+                        () -> advance(layout, asOneRegion, failuresLeft - (failure == null ? 0 : 1), ended)));
+    }
+
+    /** Returns the commands of which each would bring a region closer to a layout. */
+    private List<Supplier<CompletableFuture<?>>> commandsToward(
+            Layout layout, boolean asOneRegion, RegionPeer leader) {
+        if (asOneRegion) {
+            for (Bytes bound : List.of(layout.range().startInclusive(), layout.range().endExclusive())) {
+                if (isInside(bound, leader)) {
+                    return List.of(() -> split(leader, bound));
+                }
+            }
+            if (mergeSourceOf(leader) != null && layout.range().contains(leader.range().endExclusive())) {
+                return List.of(() -> merge(leader));
             }
         }
-        return DONE;
+        List<Long> current = Layout.storesOf(leader);
+        List<Supplier<CompletableFuture<?>>> commands = new ArrayList<>();
+        layout.stores().stream()
+                .filter(store -> !current.contains(store))
+                .forEach(store -> commands.add(() -> addPeer(leader, store)));
+        current.stream()
+                .filter(store -> current.size() > 1 && !layout.stores().contains(store))
+                .forEach(store -> commands.add(() -> removePeer(leader, store)));
+        if (commands.isEmpty() && leader.self().getStoreId() != layout.leader()) {
+            commands.add(() -> transferLeader(leader, layout.leader()));
+        }
+        return commands;
+    }
+
+    private CompletableFuture<?> addPeer(RegionPeer leader, long store) {
+        trace("add store " + store + " to region " + leader.id());
+        return nodeOf(leader).confChanges().addPeer(leader, store);
+    }
+
+    private CompletableFuture<?> removePeer(RegionPeer leader, long store) {
+        trace("remove store " + store + " from region " + leader.id());
+        return nodeOf(leader).confChanges().removePeer(leader, store, /* force= */ true);
     }
 
     private CompletableFuture<?> addPeer(Focus focus) {
@@ -158,10 +277,7 @@ final class SimulatedOperator {
         return onLeader(
                 focus,
                 each -> !hasPeerOn(each, store) && each.descriptor().getPeersCount() < maxPeers,
-                leader -> {
-                    trace("add store " + store + " to region " + leader.id());
-                    return nodeOf(leader).confChanges().addPeer(leader, store);
-                });
+                leader -> addPeer(leader, store));
     }
 
     private CompletableFuture<?> removePeer(Focus focus) {
@@ -169,12 +285,7 @@ final class SimulatedOperator {
         return onLeader(
                 focus,
                 each -> hasPeerOn(each, store) && each.descriptor().getPeersCount() > minPeers,
-                leader -> {
-                    trace("remove store " + store + " from region " + leader.id());
-                    return nodeOf(leader)
-                            .confChanges()
-                            .removePeer(leader, store, /* force= */ true);
-                });
+                leader -> removePeer(leader, store));
     }
 
     /** Transfers the leadership to a store, or away from it if it has it. */

@@ -12,10 +12,10 @@ import java.util.Map;
  */
 final class Trigger {
     /** How often each kind fires while the trigger is armed. */
-    private static final double FIRINGS_PER_SECOND = 0.05;
+    private static final double FIRINGS_PER_SECOND = 0.01;
 
     private final World world;
-    private final Map<String, Integer> counts = new HashMap<>();
+    private final Map<Object, Integer> counts = new HashMap<>();
     private boolean armed;
 
     Trigger(World world) {
@@ -31,7 +31,7 @@ final class Trigger {
     }
 
     /** Counts an event, and returns whether it fires the trigger, which is then disarmed. */
-    boolean fires(String kind) {
+    boolean fires(Object kind) {
         int count = counts.merge(kind, 1, Integer::sum);
         boolean fires =
                 armed && world.chance(FIRINGS_PER_SECOND * world.nowNanos() / SECOND / count);

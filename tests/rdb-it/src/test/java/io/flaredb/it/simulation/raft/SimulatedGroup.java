@@ -19,6 +19,7 @@ import io.flaredb.raft.group.JRaftGroup;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.StoredReplica;
 import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.storage.RegionId;
 import java.util.List;
 import java.util.Objects;
@@ -148,6 +149,10 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         return voters.isJoint()
                 ? List.of(voters.current(), voters.previous())
                 : List.of(voters.current());
+    }
+
+    public LogId lastEntry() {
+        return new LogId(log.lastIndex(), log.termAt(log.lastIndex()));
     }
 
     /**

@@ -1,7 +1,6 @@
 package io.flaredb.it.simulation.world;
 
 import io.flaredb.net.flow.Futures;
-import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -105,7 +104,7 @@ public final class SimulatedNetwork {
                                                 response.completeExceptionally(
                                                         Futures.unwrap(failure)));
         Runnable handle = () -> Futures.started(handler).whenComplete(respond);
-        send(from, to, () -> to.runStep(name + " request", handle));
+        send(from, to, () -> to.runStep(new Step.Kind(name, Step.Type.REQUEST), handle));
         // The host of a dead process refuses the connection.
         from.after(
                 to.isAlive() ? timeoutNanos : World.MILLISECOND,
@@ -114,11 +113,11 @@ public final class SimulatedNetwork {
                         response.completeExceptionally(new TimeoutException("no response"));
                     }
                 });
-        RegionId region = world.region();
+        Cause cause = world.cause();
         Executor completion =
                 task -> {
-                    world.setRegion(region);
-                    from.runStep(name + " completion", task);
+                    world.setCause(cause);
+                    from.runStep(new Step.Kind(name, Step.Type.COMPLETION), task);
                 };
         return response.whenCompleteAsync((unused, unused2) -> {}, completion);
     }

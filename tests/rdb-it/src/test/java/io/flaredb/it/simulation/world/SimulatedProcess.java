@@ -69,12 +69,12 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
     }
 
     /** Runs a step of the current event, now or after its hold has ended. */
-    void runStep(String kind, Runnable action) {
-        world.steps.pass(new Step(this, kind, world.region()), action);
+    void runStep(Step.Kind kind, Runnable action) {
+        world.steps.pass(new Step(this, kind, world.cause()), action);
     }
 
-    /** Returns an executor whose tasks are steps of one kind. */
-    public Executor steps(String kind) {
+    private Executor pool(String name) {
+        var kind = new Step.Kind(name, Step.Type.TASK);
         return task -> execute(() -> runStep(kind, task));
     }
 
@@ -103,7 +103,12 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
 
     @Override
     public void execute(Runnable task) {
-        after(world.latencyNanos(), task);
+        executeAfter(world.latencyNanos(), task);
+    }
+
+    /** Unlike {@link #after}, passes the current cause on to the task. */
+    void executeAfter(long delayNanos, Runnable task) {
+        world.after(delayNanos, world.cause(), () -> runUnlessPaused(task));
     }
 
     @Override
@@ -141,7 +146,7 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
                 0, threads, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1)) {
             @Override
             public void execute(Runnable task) {
-                steps(name + " task").execute(task);
+                pool(name).execute(task);
             }
         };
     }
@@ -149,13 +154,11 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
     @Override
     public Executor virtualThreads(String name) {
         // Only the etcd services wait for futures. Other tasks need the thread-local observers.
-        return name.startsWith("etcd-")
-                ? Coroutines.on(steps(name + " task"))
-                : steps(name + " task");
+        return name.startsWith("etcd-") ? Coroutines.on(pool(name)) : pool(name);
     }
 
     @Override
     public Executor platformThreads(String name) {
-        return steps(name + " task");
+        return pool(name);
     }
 }

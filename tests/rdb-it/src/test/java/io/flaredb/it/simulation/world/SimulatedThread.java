@@ -15,14 +15,14 @@ import java.util.concurrent.TimeUnit;
 public final class SimulatedThread extends AbstractExecutorService
         implements ScheduledExecutorService {
     private final SimulatedProcess process;
-    private final String stepKind;
+    private final Step.Kind stepKind;
     private final Queue<Runnable> tasks = new ArrayDeque<>();
     private long busyUntilNanos;
     private int dueTasks; // including the running one, which may be held or preempted
 
     SimulatedThread(SimulatedProcess process, String name) {
         this.process = process;
-        this.stepKind = name + " thread";
+        this.stepKind = new Step.Kind(name, Step.Type.THREAD);
     }
 
     /** Delays the tasks that are submitted from now on. */
@@ -41,7 +41,7 @@ public final class SimulatedThread extends AbstractExecutorService
     public void execute(Runnable task) {
         tasks.add(task);
         stall(process.world().latencyNanos());
-        process.after(busyUntilNanos - process.nanoTime(), this::runNext);
+        process.executeAfter(busyUntilNanos - process.nanoTime(), this::runNext);
     }
 
     private void runNext() {

@@ -7,6 +7,8 @@ import java.util.function.Predicate;
 
 /** Lets every {@link Step} pass, unless a hold selects it. */
 public final class StepGate {
+    private static final int MAX_TRACED_STEPS = 20;
+
     private record Hold(Predicate<Step> selects, List<Runnable> resumptions) {}
 
     private final World world;
@@ -38,6 +40,9 @@ public final class StepGate {
         for (Hold hold : holds) {
             if (hold.selects().test(step)) {
                 world.reached("step held");
+                if (hold.resumptions().size() < MAX_TRACED_STEPS) {
+                    step.process().trace("holds a " + step.kind());
+                }
                 hold.resumptions().add(() -> step.process().execute(action));
                 return;
             }

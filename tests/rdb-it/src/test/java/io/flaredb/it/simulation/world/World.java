@@ -9,7 +9,6 @@ import io.flaredb.server.control.ChangeFailedException;
 import io.flaredb.server.control.ChangeRejectedException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
-import io.flaredb.storage.RegionId;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -34,7 +33,7 @@ public final class World {
     public static final long SECOND = 1_000 * MILLISECOND;
     private static final long START_MILLIS = 1_800_000_000_000L;
 
-    private record Event(long nanos, long sequence, @Nullable RegionId region, Runnable action)
+    private record Event(long nanos, long sequence, @Nullable Cause cause, Runnable action)
             implements Comparable<Event> {
         @Override
         public int compareTo(Event other) {
@@ -56,7 +55,7 @@ public final class World {
     private long lastSequence;
     private double stallProbability;
     private @Nullable String violation;
-    private @Nullable RegionId region;
+    private @Nullable Cause cause;
     @Nullable SimulatedProcess running;
 
     public World(long seed, Path directory) {
@@ -135,20 +134,22 @@ public final class World {
                 : random.nextLong(1, MILLISECOND);
     }
 
-    /** Schedules an event outside any process. */
+    /** Schedules a timer outside any process. */
     public void after(long delayNanos, Runnable action) {
-        events.add(new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), region, action));
+        after(delayNanos, null, action);
     }
 
-    /**
-     * Returns the region for which the current event works. Each event inherits it from its cause.
-     */
-    public @Nullable RegionId region() {
-        return region;
+    void after(long delayNanos, @Nullable Cause inherited, Runnable action) {
+        events.add(new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), inherited, action));
     }
 
-    public void setRegion(@Nullable RegionId value) {
-        region = value;
+    /** Returns the cause of the current event. */
+    public @Nullable Cause cause() {
+        return cause;
+    }
+
+    public void setCause(@Nullable Cause value) {
+        cause = value;
     }
 
     /** Runs an action at the next {@link #wakeClients}. */
@@ -180,7 +181,7 @@ public final class World {
             Event event = events.remove();
             nowNanos = event.nanos();
             running = null;
-            region = event.region();
+            cause = event.cause();
             try {
                 event.action().run();
             } catch (RuntimeException | AssertionError e) {
