@@ -314,7 +314,7 @@ class StoreNodeTest {
             assertThatThrownBy(() ->
                             resultOf(
                                     TestStores.lifecycleOf(node)
-                                            .create(REMOTE_REGION, LOCAL_PEER, 1L << 50)))
+                                            .create(REMOTE_REGION, LOCAL_PEER, 1L << 50, null)))
                     .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has insufficient space for");
             assertThat(node.regions()).isEmpty();
@@ -330,21 +330,22 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             long sizeBytes = node.engine().stats().freeDiskBytes() * 2 / 3;
-            resultOf(TestStores.lifecycleOf(node).create(first, LOCAL_PEER, sizeBytes));
+            resultOf(TestStores.lifecycleOf(node).create(first, LOCAL_PEER, sizeBytes, null));
             assertThatThrownBy(() ->
                             resultOf(
                                     TestStores.lifecycleOf(node)
-                                            .create(second, LOCAL_PEER, sizeBytes)))
+                                            .create(second, LOCAL_PEER, sizeBytes, null)))
                     .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has insufficient space for");
 
             resultOf(TestStores.lifecycleOf(node).remove(first, LOCAL_PEER));
-            resultOf(TestStores.lifecycleOf(node).create(second, LOCAL_PEER, sizeBytes));
+            resultOf(TestStores.lifecycleOf(node).create(second, LOCAL_PEER, sizeBytes, null));
         }
     }
 
     private void assertInvalidReplica(StoreNode node, Region region, Peer self) {
-        assertThatThrownBy(() -> resultOf(TestStores.lifecycleOf(node).create(region, self, 0)))
+        assertThatThrownBy(
+                        () -> resultOf(TestStores.lifecycleOf(node).create(region, self, 0, null)))
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
@@ -363,7 +364,8 @@ class StoreNodeTest {
                                             .create(
                                                     first.toBuilder().clearPeers().build(),
                                                     other,
-                                                    0)))
+                                                    0,
+                                                    null)))
                     .isInstanceOf(ChangeRejectedException.class);
             node.start();
             assertThat(node.regionOf(Bytes.utf8("k")).self()).isEqualTo(first.getPeers(0));

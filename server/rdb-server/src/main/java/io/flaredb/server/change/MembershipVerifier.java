@@ -146,7 +146,8 @@ public final class MembershipVerifier {
                     return (existing == null
                                     ? CompletableFuture.completedFuture(confirmed)
                                     : confirmRemoval(existing, confirmed))
-                            .thenCompose(unused -> lifecycle.create(confirmed, peer, sizeBytes));
+                            .thenCompose(unused ->
+                                    lifecycle.create(confirmed, peer, sizeBytes, existing));
                 });
     }
 

@@ -217,22 +217,25 @@ public final class ReplicaLifecycle implements AutoCloseable {
     }
 
     /**
-     * Creates an empty replica that waits for the region's leader. It replaces an older replica of
-     * the region that is no longer a member. Idempotent. The caller must have confirmed the
-     * addition with the region's group.
+     * Creates an empty replica that waits for the region's leader. Idempotent. The caller must have
+     * confirmed the addition with the region's group.
      *
      * @param region the leader's descriptor
      * @param self the new peer
      * @param sizeBytes the approximate size of the region
+     * @param removed the only replica that the new one may replace, whose removal the group has
+     *     confirmed. Another may be a voter that has not applied its own addition.
      * @throws IllegalArgumentException if the replica is invalid or conflicts with an existing one
      * @throws ChangeRejectedException if the store is stopping, lacks disk space, or has not
      *     started its stored replicas, which may include this region
      */
-    public CompletableFuture<?> create(Region region, Peer self, long sizeBytes) {
-        return enqueue(region.getId(), () -> planCreation(region, self, sizeBytes));
+    public CompletableFuture<?> create(
+            Region region, Peer self, long sizeBytes, @Nullable RegionPeer removed) {
+        return enqueue(region.getId(), () -> planCreation(region, self, sizeBytes, removed));
     }
 
-    private Plan planCreation(Region region, Peer self, long sizeBytes) {
+    private Plan planCreation(
+            Region region, Peer self, long sizeBytes, @Nullable RegionPeer removed) {
         if (sizeBytes < 0 || sizeBytes > MAX_REGION_BYTES) {
             throw new IllegalArgumentException(
                     "approximate_size_bytes is %s; the maximum is %d"
@@ -257,7 +260,7 @@ public final class ReplicaLifecycle implements AutoCloseable {
             return Plan.NOTHING;
         }
         if (existing != null) {
-            checkReplaceable(existing, region);
+            checkReplaceable(existing, region, removed);
         }
         long nowNanos = loop.scheduler().nanoTime();
         pendingSnapshots
@@ -445,10 +448,11 @@ public final class ReplicaLifecycle implements AutoCloseable {
         }
     }
 
-    private void checkReplaceable(RegionPeer existing, Region region) {
+    private void checkReplaceable(
+            RegionPeer existing, Region region, @Nullable RegionPeer removed) {
         boolean member = region.getPeersList().contains(existing.self());
         boolean older = RegionEpochs.comparePeers(region, existing.descriptor()) < 0;
-        if (member || older || isVoter(existing, region)) {
+        if (existing != removed || member || older || isVoter(existing, region)) {
             throw new IllegalArgumentException(
                     "region %s already has peer %s on this store"
                             .formatted(

@@ -39,7 +39,9 @@ class CatchUpTest {
         admin.onCreate =
                 (region, peer) -> {
                     if (admin.created.size() > 1) {
-                        resultOf(TestStores.lifecycleOf(stores.node(2)).create(region, peer, 0));
+                        resultOf(
+                                TestStores.lifecycleOf(stores.node(2))
+                                        .create(region, peer, 0, null));
                     }
                 };
         Region updated =

@@ -42,7 +42,8 @@ class LaggingDescriptorTest {
         ChangeContext context = TestStores.changesOf(stores.node(1));
         // Otherwise the voter's store may remove the replica.
         context.loop.execute(() -> context.joiningPeers.put(leader, VOTER));
-        resultOf(TestStores.lifecycleOf(stores.node(2)).create(leader.descriptor(), VOTER, 0));
+        resultOf(
+                TestStores.lifecycleOf(stores.node(2)).create(leader.descriptor(), VOTER, 0, null));
         await().atMost(TestStores.DEADLINE)
                 .until(() -> succeeds(leader.group().addPeer(RegionDescriptors.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
@@ -111,7 +112,9 @@ class LaggingDescriptorTest {
         Region before = stores.leader().descriptor();
         Peer other = VOTER.toBuilder().setId(8).build();
         assertThatThrownBy(() ->
-                        resultOf(TestStores.lifecycleOf(stores.node(2)).create(before, other, 0)))
+                        resultOf(
+                                TestStores.lifecycleOf(stores.node(2))
+                                        .create(before, other, 0, voter)))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("already has peer 7 on this store");
         assertThatThrownBy(() ->

@@ -16,6 +16,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.List;
@@ -126,7 +127,7 @@ abstract class SimulatedScenario {
                 .forEach(name -> setPaused(name, true));
     }
 
-    CompletableFuture<?> addPeer(String key, long store) {
+    CompletableFuture<Region> addPeer(String key, long store) {
         RegionPeer leader = leaderOf(key);
         return cluster.storeOf(leader).node().confChanges().addPeer(leader, store);
     }
@@ -172,6 +173,13 @@ abstract class SimulatedScenario {
                     .setPut(ByteString.EMPTY);
         }
         return request.build();
+    }
+
+    /** Holds the steps of a store whose kind has a certain name, until the result is run. */
+    Runnable hold(long store, Predicate<String> kinds) {
+        return cluster.world.steps.hold(step ->
+                step.process() == cluster.store(store).process()
+                        && kinds.test(step.kind().toString()));
     }
 
     void stallApply(String key, long nanos) {

@@ -8,7 +8,9 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.SetRegionSettingRequest;
+import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.meta.MergePhase;
@@ -261,6 +263,35 @@ class SimulatedScenariosTest extends SimulatedScenario {
 
                     assertThat(cluster.store(3).node().engine().getVersioned(Bytes.utf8("z")))
                             .isNotNull();
+                });
+    }
+
+    /** The voter has not applied its own addition, so only its log shows that it is a member. */
+    @Test
+    void lateCreationOfAnAbandonedPeerDoesNotReplaceAVoter() {
+        simulate(
+                4,
+                () -> {
+                    createRegions("a");
+                    setPaused("repair", true);
+                    AtomicInteger queries = new AtomicInteger();
+                    Runnable confirm =
+                            hold(
+                                    4,
+                                    kind ->
+                                            kind.equals("membership completion")
+                                                    && queries.incrementAndGet() == 1);
+                    Runnable apply = hold(4, "apply thread"::equals);
+                    runUntil(addPeer("a", 4)::isDone);
+                    Region added = complete(addPeer("a", 4));
+
+                    confirm.run();
+                    cluster.world.run(SECOND);
+                    apply.run();
+
+                    assertThat(cluster.store(4).replicas())
+                            .extracting(RegionPeer::self)
+                            .containsExactly(RegionDescriptors.peerOn(added, 4));
                 });
     }
 

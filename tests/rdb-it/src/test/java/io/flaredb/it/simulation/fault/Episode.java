@@ -43,7 +43,11 @@ final class Episode {
     private BooleanSupplier mayContinue = () -> true;
 
     /** Starts to hold steps, including those of the kind that is about to run, if there is one. */
-    Episode(FaultInjector injector, SimulatedOperator operator, Focus focus, Step.@Nullable Kind next) {
+    Episode(
+            FaultInjector injector,
+            SimulatedOperator operator,
+            Focus focus,
+            Step.@Nullable Kind next) {
         this.cluster = focus.cluster();
         this.world = cluster.world;
         this.injector = injector;
@@ -133,7 +137,9 @@ final class Episode {
                                     && mayContinue.getAsBoolean());
             return;
         }
-        world.runWhile(world.random().nextLong(SECOND, 8 * SECOND), () -> !action.isDone() && mayContinue.getAsBoolean());
+        world.runWhile(
+                world.random().nextLong(SECOND, 8 * SECOND),
+                () -> !action.isDone() && mayContinue.getAsBoolean());
         if (world.chance(0.5)) {
             world.runWhile(world.between(MILLISECOND, maxWaitNanos), mayContinue);
         }

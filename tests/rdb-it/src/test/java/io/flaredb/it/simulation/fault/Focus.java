@@ -2,14 +2,14 @@ package io.flaredb.it.simulation.fault;
 
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
-import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.RegionId;
 import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,7 +33,10 @@ record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable Re
         RegionId region =
                 cause != null
                         ? cause.region()
-                        : none(cluster).pickReplica(store.replicas()).map(RegionPeer::id).orElse(null);
+                        : none(cluster)
+                                .pickReplica(store.replicas())
+                                .map(RegionPeer::id)
+                                .orElse(null);
         List<SimulatedStore> members = new ArrayList<>(List.of(store));
         cluster.replicas().stream()
                 .filter(each -> each.id().equals(region))

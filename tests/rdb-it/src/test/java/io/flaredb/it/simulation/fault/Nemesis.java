@@ -11,11 +11,7 @@ import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
-import io.flaredb.server.control.Procedure;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.FailPoint;
-import io.flaredb.storage.RegionId;
-import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.LinkedHashSet;
@@ -24,7 +20,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -142,7 +137,9 @@ public final class Nemesis {
                             .filter(unused -> world.chance(0.7))
                             .map(cluster::storeOf)
                             .orElseGet(() -> world.pick(cluster.stores));
-            world.trace("faults", "isolates " + lost.process().host() + " until the others have leaders");
+            world.trace(
+                    "faults",
+                    "isolates " + lost.process().host() + " until the others have leaders");
             CompletableFuture<Boolean> ended = new CompletableFuture<>();
             injector.partition(List.of(lost), ended);
             liveness.awaitLeadersWithout(lost);

@@ -2,12 +2,11 @@ package io.flaredb.it.simulation.fault;
 
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 
-import io.flaredb.storage.RegionId;
-import java.util.Objects;
-import java.util.concurrent.TimeoutException;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
@@ -18,17 +17,18 @@ import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
-import java.util.stream.Stream;
-import java.util.ArrayList;
 import java.util.function.Supplier;
-import io.flaredb.bytes.KeyRange;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import io.flaredb.it.simulation.cluster.SimulatedStore;
 
 /** Issues administrative commands, which race with each other and with the schedulers. */
 final class SimulatedOperator {
@@ -112,8 +112,7 @@ final class SimulatedOperator {
         long store = focus.pickStore().id();
         return switch (command) {
             case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
-            case MERGE ->
-                    onLeader(focus, each -> mergeSourceOf(each) != null, this::merge);
+            case MERGE -> onLeader(focus, each -> mergeSourceOf(each) != null, this::merge);
             case ADD_PEER -> addPeer(focus);
             case REMOVE_PEER -> removePeer(focus);
             case RELOCATE -> onLeader(focus, unused -> true, leader -> relocate(leader, focus));
@@ -180,7 +179,8 @@ final class SimulatedOperator {
     }
 
     private CompletableFuture<?> relocate(RegionPeer leader, Focus focus) {
-        List<Long> candidates = new ArrayList<>(cluster.stores.stream().map(SimulatedStore::id).toList());
+        List<Long> candidates =
+                new ArrayList<>(cluster.stores.stream().map(SimulatedStore::id).toList());
         if (world.chance(0.7)) { // they may not respond
             focus.stores().forEach(store -> candidates.remove(Long.valueOf(store.id())));
         }
@@ -214,7 +214,10 @@ final class SimulatedOperator {
     }
 
     private void advance(
-            Layout layout, boolean asOneRegion, int failuresLeft, CompletableFuture<Boolean> ended) {
+            Layout layout,
+            boolean asOneRegion,
+            int failuresLeft,
+            CompletableFuture<Boolean> ended) {
         List<RegionPeer> leaders =
                 cluster.leaders().stream()
                         .filter(each -> !each.range().intersect(layout.range()).isEmpty())
@@ -232,19 +235,26 @@ final class SimulatedOperator {
         issued.whenComplete((unused, failure) ->
                 world.after(
                         failure == null ? MILLISECOND : RETRY_NANOS,
-                        () -> advance(layout, asOneRegion, failuresLeft - (failure == null ? 0 : 1), ended)));
+                        () ->
+                                advance(
+                                        layout,
+                                        asOneRegion,
+                                        failuresLeft - (failure == null ? 0 : 1),
+                                        ended)));
     }
 
     /** Returns the commands of which each would bring a region closer to a layout. */
     private List<Supplier<CompletableFuture<?>>> commandsToward(
             Layout layout, boolean asOneRegion, RegionPeer leader) {
         if (asOneRegion) {
-            for (Bytes bound : List.of(layout.range().startInclusive(), layout.range().endExclusive())) {
+            for (Bytes bound :
+                    List.of(layout.range().startInclusive(), layout.range().endExclusive())) {
                 if (isInside(bound, leader)) {
                     return List.of(() -> split(leader, bound));
                 }
             }
-            if (mergeSourceOf(leader) != null && layout.range().contains(leader.range().endExclusive())) {
+            if (mergeSourceOf(leader) != null
+                    && layout.range().contains(leader.range().endExclusive())) {
                 return List.of(() -> merge(leader));
             }
         }

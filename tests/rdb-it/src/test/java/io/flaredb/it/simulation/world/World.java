@@ -140,7 +140,8 @@ public final class World {
     }
 
     void after(long delayNanos, @Nullable Cause inherited, Runnable action) {
-        events.add(new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), inherited, action));
+        events.add(
+                new Event(nowNanos + Math.max(0, delayNanos), nextSequence(), inherited, action));
     }
 
     /** Returns the cause of the current event. */
