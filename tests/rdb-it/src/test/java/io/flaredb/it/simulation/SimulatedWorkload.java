@@ -74,7 +74,7 @@ abstract class SimulatedWorkload {
                         next.run();
                     }
                 };
-        process.after(world.between(10 * MILLISECOND, 2 * SECOND), once);
+        process.after(world.between(MILLISECOND / 2, 4 * SECOND), once);
         world.onWake(() -> process.execute(once));
     }
 
@@ -125,7 +125,7 @@ abstract class SimulatedWorkload {
                 method,
                 request,
                 Bytes.utf8(key),
-                stopped ? 30 * SECOND : world.between(SECOND / 2, 20 * SECOND));
+                stopped ? 30 * SECOND : world.between(SECOND / 8, 16 * SECOND));
     }
 
     final CompletableFuture<CasGetResponse> get(SimulatedClient client, String key) {

@@ -24,6 +24,7 @@ import java.util.stream.Stream;
  */
 final class SimulationRun {
     private static final int FAULT_SECONDS = 60;
+    private static final int MAX_CLIENTS = 12;
     private static final int RECOVERY_SECONDS = 300;
 
     /** A seed runs one or a few of these. */
@@ -46,11 +47,12 @@ final class SimulationRun {
     private static void run(World world) {
         int stores = world.pick(List.of(3, 3, 4, 5, 6, 7));
         List<Bytes> splitKeys =
-                Stream.of("c", "f").filter(unused -> world.chance(0.4)).map(Bytes::utf8).toList();
+                Stream.of("c", "f").filter(unused -> world.chance(0.55)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster =
                 new SimulatedCluster(
                         world, stores, splitKeys, bytesPerKey, RaftSettings.random(world))) {
+            cluster.setRouteEvictionProbability(world.limit(20, 90, 5) / 100.0);
             Nemesis nemesis = new Nemesis(cluster, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {
@@ -88,8 +90,10 @@ final class SimulationRun {
                 world.pickSome(WORKLOADS).stream().map(each -> each.apply(cluster)).toList();
         world.run(SECOND); // the stores register in the order of their IDs
         // Some seeds leave the regions idle, so that no client write hides a missing event.
-        int maxClients = world.random().nextInt(1, 6);
-        workloads.forEach(workload -> workload.start(world.random().nextInt(maxClients + 1)));
+        boolean isIdle = world.chance(0.1);
+        int maxClients = Math.max(3, MAX_CLIENTS / workloads.size());
+        workloads.forEach(
+                each -> each.start(isIdle ? 0 : world.random().nextInt(2, maxClients + 1)));
         nemesis.run(FAULT_SECONDS * SECOND);
 
         workloads.forEach(SimulatedWorkload::stop);

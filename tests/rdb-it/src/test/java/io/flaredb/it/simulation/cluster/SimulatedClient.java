@@ -67,7 +67,6 @@ public final class SimulatedClient implements ClusterClient {
     private final RequestId session;
     private final NavigableSet<Long> inFlight = new TreeSet<>();
     private final NavigableMap<Bytes, Route> routes = new TreeMap<>();
-    private final double evictionProbability;
     private long lastSequence;
     private long stallNanos;
 
@@ -75,7 +74,6 @@ public final class SimulatedClient implements ClusterClient {
         this.cluster = cluster;
         this.process = process;
         this.world = cluster.world;
-        this.evictionProbability = cluster.routeEvictionProbability;
         this.session =
                 RequestId.newBuilder()
                         .setClientId(world.random().nextLong())
@@ -196,7 +194,7 @@ public final class SimulatedClient implements ClusterClient {
     }
 
     private CompletableFuture<Route> route(Bytes key) {
-        if (world.chance(evictionProbability)) {
+        if (world.chance(cluster.routeEvictionProbability)) {
             routes.clear();
         }
         var floor = routes.floorEntry(key);

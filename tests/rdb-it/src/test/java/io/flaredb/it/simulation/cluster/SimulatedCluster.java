@@ -37,7 +37,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final InitialRegions initialRegions;
     final long bytesPerKey;
     final WatchLimits watchLimits;
-    final double routeEvictionProbability;
+    double routeEvictionProbability;
     long transitions;
     BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, unused2) -> {};
 
@@ -55,7 +55,6 @@ public final class SimulatedCluster implements AutoCloseable {
         this.initialRegions = new InitialRegions(3, splitKeys);
         this.world = world;
         this.bytesPerKey = bytesPerKey;
-        this.routeEvictionProbability = world.limit(10, 90, 5) / 100.0;
         this.watchLimits = chooseWatchLimits(world);
         this.network = new SimulatedNetwork(world);
         world.trace("raft", settings.toString());
@@ -88,6 +87,11 @@ public final class SimulatedCluster implements AutoCloseable {
 
     public void observe(BiConsumer<SimulatedStore, Procedure.Transition> observer) {
         onTransition = onTransition.andThen(observer);
+    }
+
+    /** Sets how often a client, or a store's own client, has lost its routes when it needs one. */
+    public void setRouteEvictionProbability(double value) {
+        routeEvictionProbability = value;
     }
 
     /** Returns the number of state transitions of all procedures so far. */
