@@ -144,7 +144,7 @@ final class SimulatedWatchStream implements RegionStream, WatchSink {
                 MAX_SILENCE_NANOS,
                 () -> {
                     if (!next.isDone()) {
-                        received.fail(new RetryableException(SimulatedWatchers.SILENCE));
+                        received.fail(new RetryableException(server.isAlive() ? SimulatedWatchers.SILENCE : "the connection is lost"));
                     }
                 });
         return next.thenApply(this::onRead);

@@ -73,7 +73,8 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
         world.steps.pass(new Step(this, kind, world.cause()), action);
     }
 
-    private Executor pool(String name) {
+    /** Returns an executor whose tasks are steps of one kind. */
+    public Executor steps(String name) {
         var kind = new Step.Kind(name, Step.Type.TASK);
         return task -> execute(() -> runStep(kind, task));
     }
@@ -146,7 +147,7 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
                 0, threads, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(1)) {
             @Override
             public void execute(Runnable task) {
-                pool(name).execute(task);
+                steps(name).execute(task);
             }
         };
     }
@@ -154,11 +155,11 @@ public final class SimulatedProcess implements TaskScheduler, Executor {
     @Override
     public Executor virtualThreads(String name) {
         // Only the etcd services wait for futures. Other tasks need the thread-local observers.
-        return name.startsWith("etcd-") ? Coroutines.on(pool(name)) : pool(name);
+        return name.startsWith("etcd-") ? Coroutines.on(steps(name)) : steps(name);
     }
 
     @Override
     public Executor platformThreads(String name) {
-        return pool(name);
+        return steps(name);
     }
 }
