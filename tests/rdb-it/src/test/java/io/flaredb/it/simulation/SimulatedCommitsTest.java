@@ -11,6 +11,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.WriteBarrier;
@@ -45,6 +46,18 @@ class SimulatedCommitsTest extends SimulatedScenario {
         return send(KvMethod.CAS_GET, request.build(), key);
     }
 
+    /** Commits without a client, which would drop a late response and send the request again. */
+    private CompletableFuture<CommitResponse> commitOnce(RegionPeer anchor, String... keys) {
+        var request = commitRequest(keys).toBuilder();
+        request.getContextBuilder()
+                .setRegionId(anchor.id().value())
+                .setRegionEpoch(anchor.descriptor().getEpoch());
+        return cluster.storeOf(anchor)
+                .node()
+                .handler()
+                .executeAsNode(KvMethod.COMMIT, request.build());
+    }
+
     /** The recovery of a participant asks the anchor before that has its own locks. */
     @Test
     void participantsPrepareAndKeepTheirLocksWhileTheAnchorWaits() {
@@ -73,15 +86,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     createRegions("a", "m");
                     RegionPeer anchor = leaderOf("a");
                     WriteBarrier.Hold hold = anchor.proposer().barrier().newHold();
-                    var request = commitRequest("a", "m").toBuilder();
-                    request.getContextBuilder()
-                            .setRegionId(anchor.id().value())
-                            .setRegionEpoch(anchor.descriptor().getEpoch());
-                    var commit =
-                            cluster.storeOf(anchor)
-                                    .node()
-                                    .handler()
-                                    .executeAsNode(KvMethod.COMMIT, request.build());
+                    var commit = commitOnce(anchor, "a", "m");
                     lead("a", 2);
                     SimulatedCluster.groupOf(anchor).orElseThrow().disconnect(5 * SECOND);
                     for (int i = 0; i < 3; i++) { // a compaction keeps the entries since the last
@@ -213,7 +218,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                 () -> {
                     createRegions("a", "x", "y", "z");
                     complete(reserve("x", 1, 1_500, false));
-                    var commit = commit("a", "x", "y", "z");
+                    var commit = commitOnce(leaderOf("a"), "a", "x", "y", "z");
                     for (String key : "y z x y z".split(" ")) {
                         cluster.world.run(SECOND);
                         var unused = reserve(key, 1, 1_500, false);

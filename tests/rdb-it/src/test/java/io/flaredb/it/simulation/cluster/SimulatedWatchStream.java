@@ -144,7 +144,11 @@ final class SimulatedWatchStream implements RegionStream, WatchSink {
                 MAX_SILENCE_NANOS,
                 () -> {
                     if (!next.isDone()) {
-                        received.fail(new RetryableException(server.isAlive() ? SimulatedWatchers.SILENCE : "the connection is lost"));
+                        received.fail(
+                                new RetryableException(
+                                        server.isAlive()
+                                                ? SimulatedWatchers.SILENCE
+                                                : "the connection is lost"));
                     }
                 });
         return next.thenApply(this::onRead);
