@@ -19,7 +19,6 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /** The clients of one key space. Each seed has its own mix of requests, watches and snapshots. */
@@ -59,7 +58,10 @@ public final class EtcdClients {
         add(2, 10, () -> requests.write(KVGrpc.getPutMethod(), generator.put()));
         add(0, 4, () -> requests.write(KVGrpc.getDeleteRangeMethod(), generator.deletion()));
         add(0, 10, () -> requests.write(KVGrpc.getTxnMethod(), generator.txn()));
-        add(0, 2, () -> requests.write(KVGrpc.getTxnMethod(), generator.fill()));
+        add(
+                generator.hasManyKeys() ? 1 : 0,
+                2,
+                () -> requests.write(KVGrpc.getTxnMethod(), generator.fill()));
         add(
                 1,
                 8,
@@ -116,6 +118,30 @@ public final class EtcdClients {
                                         .setKeys(world.chance(0.7))
                                         .build()));
         add(0, 1, requests::listLeases);
+        add(0, 2, this::raceWithExpiry);
+    }
+
+    /** Schedules a renewal, or other requests, for the moment at which a lease expires. */
+    private CompletableFuture<?> raceWithExpiry() {
+        long id = generator.leaseId();
+        ModelLease lease = model.state().leases().get(id);
+        if (lease != null) {
+            long promised = lease.promisedUntilNanos();
+            endpoints.process.after(
+                    promised
+                            - world.nowNanos()
+                            + world.between(MILLISECOND, 20 * MILLISECOND)
+                            - 5 * MILLISECOND,
+                    () -> {
+                        if (!stopped && lease.promisedUntilNanos() == promised) {
+                            var unused =
+                                    world.chance(0.7)
+                                            ? requests.keepAlive(List.of(id))
+                                            : sendRequests();
+                        }
+                    });
+        }
+        return CompletableFuture.completedFuture(null);
     }
 
     private void add(int minWeight, int maxWeight, Supplier<CompletableFuture<?>> operation) {
@@ -130,32 +156,39 @@ public final class EtcdClients {
             WatchClient watch = new WatchClient(world, model, endpoints, generator);
             watches.add(watch);
             watch.connect();
-            repeat(world.between(SECOND / 4, 4 * SECOND), watch::act);
+            repeat(world.between(SECOND / 8, 3 * SECOND), watch::act);
         }
         if (world.chance(0.7)) {
             repeat(world.between(2 * SECOND, 20 * SECOND), snapshots::saveAnywhere);
             repeat(3 * SECOND, snapshots::rescue);
         }
-        if (world.chance(0.15)) {
+        if (world.chance(0.25)) {
             endpoints.process.after(world.random().nextLong(50 * SECOND), this::writeHugeValues);
         }
     }
 
-    /** The values take long to copy, so this happens at most once, with many requests after it. */
+    /**
+     * The values take long to copy, so this happens at most once, with a read and a deletion of all
+     * keys after it.
+     */
     private void writeHugeValues() {
+        if (!watches.isEmpty()) {
+            world.pick(watches).add(generator.watchOfAll());
+        }
         CompletableFuture.allOf(
                         generator.hugePuts().stream()
                                 .map(put -> requests.write(KVGrpc.getPutMethod(), put))
                                 .toArray(CompletableFuture<?>[]::new))
-                .thenCompose(unused ->
-                        requests.range(
-                                generator
-                                        .range()
-                                        .setKey(EtcdRequestGenerator.NO_END)
-                                        .setRangeEnd(EtcdRequestGenerator.NO_END)
-                                        .clearRevision()
-                                        .build()))
-                .thenRun(() -> IntStream.range(0, 5).forEach(unused -> sendRequests()));
+                .thenRun(() -> {
+                    var unused =
+                            CompletableFuture.allOf(
+                                    requests.range(generator.rangeOfAll()),
+                                    soon(() ->
+                                            requests.write(
+                                                    KVGrpc.getDeleteRangeMethod(),
+                                                    generator.deletionOfAll())),
+                                    sendRequests());
+                });
     }
 
     /** Few requests would meet a pending write by chance. */
@@ -183,17 +216,17 @@ public final class EtcdClients {
     /** Sends a few requests at about the same time, so that they collide. */
     public CompletableFuture<?> sendRequests() {
         return CompletableFuture.allOf(
-                Stream.generate(this::sendSoon)
+                Stream.generate(() -> soon(world.pick(operations)))
                         .limit(world.between(1, maxConcurrent + 1L))
                         .toArray(CompletableFuture<?>[]::new));
     }
 
-    private CompletableFuture<?> sendSoon() {
+    private CompletableFuture<?> soon(Supplier<CompletableFuture<?>> operation) {
         Duration delay = Duration.ofNanos(world.between(MILLISECOND / 10, 50 * MILLISECOND));
         return endpoints
                 .process
                 .completeOnTimeout(new CompletableFuture<>(), true, delay)
-                .thenCompose(unused -> world.pick(operations).get());
+                .thenCompose(unused -> operation.get());
     }
 
     public CompletableFuture<?> readFinally(ByteString key) {

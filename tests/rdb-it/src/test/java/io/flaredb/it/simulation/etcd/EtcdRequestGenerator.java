@@ -19,10 +19,11 @@ import java.util.List;
  * state.
  */
 final class EtcdRequestGenerator {
-    static final ByteString NO_END = ByteString.copyFromUtf8("\0");
+    private static final ByteString NO_END = ByteString.copyFromUtf8("\0");
+    private static final Span ALL = new Span(NO_END, NO_END);
 
     /** The {@code key} and {@code range_end} of a request. */
-    record Span(ByteString key, ByteString end) {
+    private record Span(ByteString key, ByteString end) {
         boolean contains(ByteString candidate) {
             return ModelRevision.selects(key, end, candidate);
         }
@@ -53,13 +54,18 @@ final class EtcdRequestGenerator {
         this.maxOperations = (int) world.between(2, 10);
     }
 
-    Span span() {
+    /** A store caches the counts of only such ranges. */
+    boolean hasManyKeys() {
+        return keys.size() > 100;
+    }
+
+    private Span span() {
         int first = world.random().nextInt(keys.size());
         if (!world.chance(rangeShare)) {
             return new Span(keys.get(first), ByteString.EMPTY);
         }
-        if (world.chance(0.15)) {
-            return new Span(NO_END, NO_END);
+        if (world.chance(hasManyKeys() ? 0.6 : 0.15)) {
+            return ALL;
         }
         int end = world.random().nextInt(first, keys.size()) + 1;
         return new Span(keys.get(first), end == keys.size() ? NO_END : keys.get(end));
@@ -185,8 +191,27 @@ final class EtcdRequestGenerator {
         return ByteString.copyFromUtf8("v" + ++lastValue + ".".repeat((int) paddingBytes));
     }
 
+    RangeRequest rangeOfAll() {
+        return range().setKey(ALL.key())
+                .setRangeEnd(ALL.end())
+                .clearRevision()
+                .clearCountOnly()
+                .clearKeysOnly()
+                .build();
+    }
+
+    DeleteRangeRequest deletionOfAll() {
+        return deletionOf(ALL).toBuilder().setPrevKv(true).build();
+    }
+
     DeleteRangeRequest deletion() {
-        Span span = span();
+        return deletionOf(
+                hasManyKeys() && world.chance(0.97)
+                        ? new Span(world.pick(keys), ByteString.EMPTY)
+                        : span());
+    }
+
+    private DeleteRangeRequest deletionOf(Span span) {
         return DeleteRangeRequest.newBuilder()
                 .setKey(span.key())
                 .setRangeEnd(span.end())
@@ -271,16 +296,34 @@ final class EtcdRequestGenerator {
                 .build();
     }
 
+    /**
+     * A sweep must keep the changes of the compact revision only for the watches that start there.
+     */
+    private long startRevision() {
+        return world.chance(0.25)
+                ? Math.max(0, model.state().compactRevision())
+                : sometimes(0.5, revision() + sometimes(0.1, 5));
+    }
+
+    WatchCreateRequest watchOfAll() {
+        return watch().setKey(ALL.key())
+                .setRangeEnd(ALL.end())
+                .setPrevKv(true)
+                .clearStartRevision()
+                .clearFilters()
+                .build();
+    }
+
     WatchCreateRequest.Builder watch() {
         Span span = span();
         var watch =
                 WatchCreateRequest.newBuilder()
                         .setKey(span.key())
                         .setRangeEnd(span.end())
-                        .setStartRevision(sometimes(0.6, revision() + sometimes(0.1, 5)))
+                        .setStartRevision(startRevision())
                         .setPrevKv(world.chance(0.4))
                         .setProgressNotify(world.chance(0.5))
-                        .setFragment(world.chance(0.3));
+                        .setFragment(world.chance(0.5));
         return world.chance(0.25) ? watch.addFiltersValue(world.random().nextInt(2)) : watch;
     }
 }

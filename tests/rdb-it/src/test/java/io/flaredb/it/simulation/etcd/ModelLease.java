@@ -33,7 +33,15 @@ final class ModelLease {
         return ttlSeconds;
     }
 
+    /** Returns the time before which clients may rely on the lease. */
+    long promisedUntilNanos() {
+        return promisedUntilNanos;
+    }
+
     void onRenewed(long regionMillis) {
+        if (renewedAtMillis != 0 && regionMillis >= renewedAtMillis + 1_000 * ttlSeconds) {
+            world.reached("etcd lease is renewed after its deadline");
+        }
         renewedAtMillis = regionMillis;
         outages.clear();
     }

@@ -62,7 +62,7 @@ final class ObservedStateMachine implements StateMachineExtension {
         boolean hasSmallWrites = world.chance(0.7);
         ApplyLimits limits =
                 new ApplyLimits(
-                        world.limit(300, 3_000, normal.changedBytes()),
+                        world.chance(0.8) ? world.between(300, 3_000) : normal.changedBytes(),
                         normal.readBytes(),
                         hasSmallWrites ? (int) world.between(300, 6_000) : normal.commandBytes(),
                         hasSmallWrites ? (int) world.between(10, 3_000) : normal.sharedBytes(),

@@ -139,7 +139,7 @@ final class RequestClient {
                                     });
                     long delayNanos = 0;
                     for (long id : ids) {
-                        delayNanos += world.between(MILLISECOND / 100, 100 * MILLISECOND);
+                        delayNanos += world.between(MILLISECOND / 100, 30 * MILLISECOND);
                         endpoints.process.after(
                                 delayNanos,
                                 () -> {

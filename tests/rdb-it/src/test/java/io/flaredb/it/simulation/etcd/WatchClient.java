@@ -4,6 +4,7 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.etcd.proto.WatchCancelRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchProgressRequest;
 import io.flaredb.etcd.proto.WatchRequest;
@@ -62,6 +63,13 @@ final class WatchClient {
         }
     }
 
+    void add(WatchCreateRequest request) {
+        watchers.add(new CheckedWatcher(world, model, request));
+        if (connection != null) {
+            connection.create(watchers.getLast());
+        }
+    }
+
     /** Describes the responses that are still due. */
     List<String> pending() {
         return connection == null
@@ -114,8 +122,7 @@ final class WatchClient {
                         WatchRequest.newBuilder()
                                 .setProgressRequest(WatchProgressRequest.getDefaultInstance()));
             } else if (watchers.size() < maxWatchers) {
-                watchers.add(new CheckedWatcher(world, model, generator.watch().build()));
-                create(watchers.getLast());
+                add(generator.watch().build());
             } else if (!byId.isEmpty()) {
                 cancel(world.pick(List.copyOf(byId.keySet())));
             }
