@@ -34,6 +34,9 @@ public final class EtcdClients {
     private final int maxConcurrent;
     private boolean stopped;
 
+    /** Other requests would replace the huge values before they are read. */
+    private boolean isWritingHugeValues;
+
     /**
      * @param keys in ascending order
      */
@@ -172,21 +175,20 @@ public final class EtcdClients {
      * keys after it.
      */
     private void writeHugeValues() {
-        if (!watches.isEmpty()) {
-            world.pick(watches).add(generator.watchOfAll());
-        }
+        isWritingHugeValues = true;
+        watches.forEach(watch -> watch.add(generator.watchOfAll()));
         CompletableFuture.allOf(
                         generator.hugePuts().stream()
                                 .map(put -> requests.write(KVGrpc.getPutMethod(), put))
                                 .toArray(CompletableFuture<?>[]::new))
-                .thenRun(() -> {
+                .whenComplete((unused2, unused3) -> {
+                    endpoints.process.after(20 * MILLISECOND, () -> isWritingHugeValues = false);
                     var unused =
                             CompletableFuture.allOf(
                                     requests.range(generator.rangeOfAll()),
-                                    soon(() ->
-                                            requests.write(
-                                                    KVGrpc.getDeleteRangeMethod(),
-                                                    generator.deletionOfAll())),
+                                    requests.write(
+                                            KVGrpc.getDeleteRangeMethod(),
+                                            generator.deletionOfAll()),
                                     sendRequests());
                 });
     }
@@ -216,17 +218,20 @@ public final class EtcdClients {
     /** Sends a few requests at about the same time, so that they collide. */
     public CompletableFuture<?> sendRequests() {
         return CompletableFuture.allOf(
-                Stream.generate(() -> soon(world.pick(operations)))
+                Stream.generate(this::sendSoon)
                         .limit(world.between(1, maxConcurrent + 1L))
                         .toArray(CompletableFuture<?>[]::new));
     }
 
-    private CompletableFuture<?> soon(Supplier<CompletableFuture<?>> operation) {
+    private CompletableFuture<?> sendSoon() {
         Duration delay = Duration.ofNanos(world.between(MILLISECOND / 10, 50 * MILLISECOND));
         return endpoints
                 .process
                 .completeOnTimeout(new CompletableFuture<>(), true, delay)
-                .thenCompose(unused -> operation.get());
+                .thenCompose(unused ->
+                        isWritingHugeValues
+                                ? CompletableFuture.completedFuture(null)
+                                : world.pick(operations).get().thenAccept(unused2 -> {}));
     }
 
     public CompletableFuture<?> readFinally(ByteString key) {

@@ -155,7 +155,7 @@ final class EtcdRequestGenerator {
                 .map(key ->
                         PutRequest.newBuilder()
                                 .setKey(key)
-                                .setValue(value((5 << 19) / count))
+                                .setValue(value(Math.min(5 << 18, (3 << 20) / count)))
                                 .build())
                 .toList();
     }
@@ -309,6 +309,7 @@ final class EtcdRequestGenerator {
         return watch().setKey(ALL.key())
                 .setRangeEnd(ALL.end())
                 .setPrevKv(true)
+                .setFragment(world.chance(0.8))
                 .clearStartRevision()
                 .clearFilters()
                 .build();
