@@ -9,7 +9,7 @@ import java.lang.management.ManagementFactory;
  * @param blockCacheBytes the size of the block cache, which holds the uncompressed blocks, indexes
  *     and filters of all column families; between 1 MiB and 1 TiB
  * @param rowCacheBytes the size of the off-heap row cache for small entries, allocated when the
- *     engine opens; between 1 MiB and 1 TiB, or 0 to disable it
+ *     engine opens; between 2 KiB and 1 TiB, or 0 to disable it
  * @param writeBufferBytes the size of one memtable of each column family; between 64 KiB and 4 GiB.
  *     The engine lowers it to 1/64 of the disk.
  */
@@ -29,7 +29,7 @@ public record StorageOptions(long blockCacheBytes, long rowCacheBytes, long writ
     public StorageOptions {
         check("storage.block-cache-bytes", blockCacheBytes, MIB, 1024 * GIB);
         if (rowCacheBytes != 0) {
-            check("storage.row-cache-bytes", rowCacheBytes, "0 or between ", MIB, 1024 * GIB);
+            check("storage.row-cache-bytes", rowCacheBytes, "0 or between ", 2 * KIB, 1024 * GIB);
         }
         check("storage.write-buffer-bytes", writeBufferBytes, 64 * KIB, 4 * GIB);
     }

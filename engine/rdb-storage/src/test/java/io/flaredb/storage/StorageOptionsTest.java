@@ -37,7 +37,7 @@ final class StorageOptionsTest {
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(
                         "storage.row-cache-bytes is 1; it must be 0 or between"
-                                + " 1048576 and 1099511627776");
+                                + " 2048 and 1099511627776");
         assertThatThrownBy(() -> new StorageOptions(1 << 20, 0, 5L << 30))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(

@@ -2,7 +2,9 @@ package io.flaredb.it.simulation;
 
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.ScanDigest;
 import io.flaredb.it.history.append.ListAppendChecker;
@@ -35,20 +37,31 @@ final class SimulatedTransactions extends SimulatedWorkload {
     private static final long KEY_LIFETIME_NANOS = 20 * SECOND;
 
     private final List<ListTransaction> history = new ArrayList<>();
+    private final int listsPerPrefix;
+    private final double snapshotShare;
+    private final double scanShare;
+    private final double priorityShare;
     private int lastElement;
 
     SimulatedTransactions(SimulatedCluster cluster) {
         super(cluster, "lists");
+        this.listsPerPrefix = (int) world.between(1, 6);
+        this.snapshotShare = world.pick(List.of(0.0, 0.05, 0.2));
+        this.scanShare = world.pick(List.of(0.0, 0.1, 0.3));
+        this.priorityShare = world.pick(List.of(0.0, 0.1, 0.5));
     }
 
     @Override
     CompletableFuture<?> runOperation(SimulatedClient client) {
-        if (world.chance(0.1)) {
+        if (world.chance(snapshotShare)) {
             return readSnapshot(client);
+        }
+        if (world.chance(scanShare)) {
+            return scan(client);
         }
         long startNanos = world.nowNanos();
         RegionContext.Builder context = RegionContext.newBuilder();
-        if (world.chance(0.3)) {
+        if (world.chance(priorityShare)) {
             world.reached("transaction has priority");
             context.getPriorityBuilder()
                     .setTimestamp(startNanos)
@@ -58,7 +71,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
         NavigableMap<String, CompletableFuture<CasGetResponse>> reads = new TreeMap<>();
         for (int i = world.random().nextInt(4); i >= 0; i--) {
             reads.computeIfAbsent(
-                    chooseKey("list" + startNanos / KEY_LIFETIME_NANOS),
+                    chooseKey(chooseList()),
                     key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
@@ -70,7 +83,38 @@ final class SimulatedTransactions extends SimulatedWorkload {
                 });
     }
 
-    /** Reads every current list of a range, and leaves some snapshots to expire. */
+    private String chooseList() {
+        return "list" + world.nowNanos() / KEY_LIFETIME_NANOS + "." + world.random().nextInt(listsPerPrefix);
+    }
+
+    /** Reads one page, which is atomic. */
+    private CompletableFuture<?> scan(SimulatedClient client) {
+        long startNanos = world.nowNanos();
+        String start = world.pick(LETTERS);
+        var request = CasScanRequest.newBuilder().setStartKey(utf8(start)).setEndKey(utf8("i")).setLimit(40);
+        return send(client, KvMethod.CAS_SCAN, request.build(), start)
+                .thenAccept(page -> {
+                    List<ListOperation> reads =
+                            page.getEntriesList().stream()
+                                    .filter(entry -> entry.getKey().toStringUtf8().contains("/list"))
+                                    .map(entry -> toRead(entry.getKey().toStringUtf8(), entry.getValue()))
+                                    .toList();
+                    recordRead("scan", startNanos, reads);
+                });
+    }
+
+    private void recordRead(String kind, long startNanos, List<ListOperation> reads) {
+        history.add(
+                new ListTransaction(
+                        kind + history.size(),
+                        Status.COMMITTED,
+                        startNanos,
+                        world.nowNanos(),
+                        OptionalLong.empty(),
+                        reads));
+    }
+
+    /** Reads a current list of each prefix in a range, and leaves some snapshots to expire. */
     private CompletableFuture<?> readSnapshot(SimulatedClient client) {
         long startNanos = world.nowNanos();
         String start = world.chance(0.5) ? "" : world.pick(LETTERS.subList(0, 4));
@@ -78,7 +122,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
         KeyRange range = new KeyRange(Bytes.utf8(start), Bytes.utf8(end));
         List<String> keys =
                 LETTERS.stream()
-                        .map(letter -> letter + "/list" + startNanos / KEY_LIFETIME_NANOS)
+                        .map(letter -> letter + "/" + chooseList())
                         .filter(key -> range.contains(Bytes.utf8(key)))
                         .toList();
         var open =
@@ -119,7 +163,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                 .map(key ->
                                         get(client, key, context)
                                                 .thenAccept(response ->
-                                                        reads.add(toRead(key, response))))
+                                                        reads.add(toRead(key, response.getValue()))))
                                 .toArray(CompletableFuture<?>[]::new))
                 .whenComplete((unused, unused2) ->
                         history.add(
@@ -142,7 +186,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
 
         /** Appends to a key, or validates its read by version or as a scan. */
         void add(String key, CasGetResponse read) {
-            operations.add(toRead(key, read));
+            operations.add(toRead(key, read.getValue()));
             summary.append(' ').append(key).append('@').append(read.getVersion());
             var step =
                     CasOperation.newBuilder()
@@ -220,22 +264,15 @@ final class SimulatedTransactions extends SimulatedWorkload {
         long startNanos = world.nowNanos();
         return get(client, key, context)
                 .thenApply(response -> {
-                    history.add(
-                            new ListTransaction(
-                                    "get" + history.size(),
-                                    Status.COMMITTED,
-                                    startNanos,
-                                    world.nowNanos(),
-                                    OptionalLong.empty(),
-                                    List.of(toRead(key, response))));
+                    recordRead("get", startNanos, List.of(toRead(key, response.getValue())));
                     return response;
                 });
     }
 
-    private static ListOperation toRead(String key, CasGetResponse response) {
+    private static ListOperation toRead(String key, ByteString value) {
         return new ListOperation.Read(
                 key,
-                response.getValue().toStringUtf8().lines().mapToInt(Integer::parseInt).toArray());
+                value.toStringUtf8().lines().mapToInt(Integer::parseInt).toArray());
     }
 
     @Override

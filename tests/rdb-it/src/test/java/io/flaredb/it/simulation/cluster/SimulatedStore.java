@@ -8,6 +8,7 @@ import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
@@ -60,7 +61,7 @@ public final class SimulatedStore {
         var options =
                 StoreOptions.defaults()
                         .withEnvironment(environment)
-                        .withStorage(new StorageOptions(1 << 20, 1 << 20, 8 << 20))
+                        .withStorage(new StorageOptions(1 << 20, world.limit(2 << 10, 8 << 10, 1 << 20), 8 << 20))
                         .withHeartbeatInterval(Duration.ofSeconds(1))
                         .withWatchLimits(cluster.watchLimits)
                         .withLeaseReads(cluster.raft.settings().leaseReads())
@@ -113,6 +114,7 @@ public final class SimulatedStore {
         cluster.transitions++;
         process.trace(
                 "region " + transition.region() + " " + name + describe(transition.failure()));
+        checkVotersInMerges();
         if (transition.state() instanceof Procedure.End) {
             procedures.remove(transition.procedure());
             world.checkExpected(transition.failure());
@@ -136,6 +138,18 @@ public final class SimulatedStore {
                     world.fail("region " + replica.id() + " overlaps another on " + process.host());
                 }
                 owned.add(range);
+            }
+        }
+    }
+
+    /** Each region of a merge learns the other's steps from a replica on the same store. */
+    private void checkVotersInMerges() {
+        for (RegionPeer replica : replicas()) {
+            if (replica.mergePhase() != MergePhase.NONE && replica.isLeader()) {
+                List<RaftPeer> voters = replica.group().members().voters();
+                if (!voters.isEmpty() && voters.size() != replica.descriptor().getPeersCount()) {
+                    world.fail("region " + replica.id() + " changes its voters during a merge");
+                }
             }
         }
     }

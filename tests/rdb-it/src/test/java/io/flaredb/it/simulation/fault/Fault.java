@@ -19,6 +19,8 @@ enum Fault {
     DISCONNECTED_REPLICA,
     /** A replica receives no Raft messages until the others have compacted their logs. */
     MISSED_ENTRIES,
+    /** A replica hears its leader, but soon stops to accept entries. */
+    STALLED_LOG,
     LAGGING_REPLICA,
     /** The store holds all steps of one kind. */
     SLOW_STEP,

@@ -94,6 +94,10 @@ final class FaultInjector {
                 disconnect(group, 10 * SECOND, ended);
                 compactWithout(replica, 3, ended);
             }
+            case STALLED_LOG -> {
+                group.acceptEntriesThrough(group.lastEntry().getIndex() + world.between(1, 8) - 1);
+                ended.thenRun(() -> group.acceptEntriesThrough(Long.MAX_VALUE));
+            }
             case LAGGING_REPLICA -> hold(store, new Step.Kind("apply", Step.Type.THREAD), ended);
             case SLOW_STEP -> hold(store, stepKinds.get(), ended);
             case FLUSH -> {

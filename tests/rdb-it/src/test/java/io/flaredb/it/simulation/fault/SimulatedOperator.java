@@ -18,6 +18,7 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
+import io.flaredb.bytes.internal.Namespace;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -71,7 +72,7 @@ final class SimulatedOperator {
         this.cluster = cluster;
         this.world = cluster.world;
         this.splitKeys =
-                world.pickAbout(0.15, prefixes).stream()
+                world.pickAbout(0.2, prefixes).stream()
                         .flatMap(prefix -> Stream.of(prefix, prefix + "/m"))
                         .map(Bytes::utf8)
                         .toList();
@@ -81,7 +82,7 @@ final class SimulatedOperator {
                         : Stream.of(SchedulerKind.values())
                                 .filter(unused -> world.chance(0.2))
                                 .toList();
-        this.maxRegions = (int) world.between(2, 7);
+        this.maxRegions = (int) world.between(3, 7);
         this.minPeers = world.random().nextInt(1, 4);
         this.maxPeers = world.random().nextInt(3, 6);
     }
@@ -112,7 +113,7 @@ final class SimulatedOperator {
         long store = focus.pickStore().id();
         return switch (command) {
             case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
-            case MERGE -> onLeader(focus, each -> mergeSourceOf(each) != null, this::merge);
+            case MERGE -> onLeader(focus, each -> rightNeighborOf(each) != null, this::mergeAnywhere);
             case ADD_PEER -> addPeer(focus);
             case REMOVE_PEER -> removePeer(focus);
             case RELOCATE -> onLeader(focus, unused -> true, leader -> relocate(leader, focus));
@@ -152,15 +153,37 @@ final class SimulatedOperator {
     }
 
     private CompletableFuture<?> split(RegionPeer leader) {
-        if (cluster.leaders().size() >= maxRegions) {
-            return DONE;
-        }
-        return split(leader, world.pick(keysIn(leader)));
+        boolean hasRoom = cluster.leaders().size() < maxRegions || rightNeighborOf(leader) == null;
+        return hasRoom ? split(leader, world.pick(keysIn(leader))) : mergeAnywhere(leader);
     }
 
     private CompletableFuture<?> split(RegionPeer leader, Bytes key) {
         trace("split region " + leader.id() + " at " + key);
         return nodeOf(leader).rangeChanges().split(leader, key, world.chance(0.8));
+    }
+
+    /** Returns the leader of a region's right neighbor, unless one of them is a namespace. */
+    private @Nullable RegionPeer rightNeighborOf(RegionPeer leader) {
+        Bytes end = leader.range().endExclusive();
+        if (end.isEmpty()
+                || Namespace.containing(end) != null
+                || Namespace.containing(leader.range().startInclusive()) != null) {
+            return null;
+        }
+        return cluster.leaders().stream()
+                .filter(each -> each.range().startInclusive().equals(end))
+                .findFirst()
+                .orElse(null);
+    }
+
+    /** Merges a region with its neighbor, which first moves to the same stores if necessary. */
+    private CompletableFuture<?> mergeAnywhere(RegionPeer leader) {
+        if (mergeSourceOf(leader) != null) {
+            return merge(leader);
+        }
+        Bytes end = Objects.requireNonNull(rightNeighborOf(leader)).range().endExclusive();
+        KeyRange both = new KeyRange(leader.range().startInclusive(), end);
+        return restore(new Layout(both, Layout.storesOf(leader), leader.self().getStoreId()));
     }
 
     private @Nullable RegionPeer mergeSourceOf(RegionPeer leader) {
