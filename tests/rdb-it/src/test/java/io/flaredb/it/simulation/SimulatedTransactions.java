@@ -4,7 +4,6 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.ScanDigest;
 import io.flaredb.it.history.append.ListAppendChecker;
@@ -17,6 +16,7 @@ import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasCheck;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
@@ -71,8 +71,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
         NavigableMap<String, CompletableFuture<CasGetResponse>> reads = new TreeMap<>();
         for (int i = world.random().nextInt(4); i >= 0; i--) {
             reads.computeIfAbsent(
-                    chooseKey(chooseList()),
-                    key -> read(client, key, context.build()));
+                    chooseKey(chooseList()), key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
                 .thenCompose(unused -> {
@@ -84,20 +83,29 @@ final class SimulatedTransactions extends SimulatedWorkload {
     }
 
     private String chooseList() {
-        return "list" + world.nowNanos() / KEY_LIFETIME_NANOS + "." + world.random().nextInt(listsPerPrefix);
+        return "list"
+                + world.nowNanos() / KEY_LIFETIME_NANOS
+                + "."
+                + world.random().nextInt(listsPerPrefix);
     }
 
     /** Reads one page, which is atomic. */
     private CompletableFuture<?> scan(SimulatedClient client) {
         long startNanos = world.nowNanos();
         String start = world.pick(LETTERS);
-        var request = CasScanRequest.newBuilder().setStartKey(utf8(start)).setEndKey(utf8("i")).setLimit(40);
+        var request =
+                CasScanRequest.newBuilder()
+                        .setStartKey(utf8(start))
+                        .setEndKey(utf8("i"))
+                        .setLimit(40);
         return send(client, KvMethod.CAS_SCAN, request.build(), start)
                 .thenAccept(page -> {
                     List<ListOperation> reads =
                             page.getEntriesList().stream()
-                                    .filter(entry -> entry.getKey().toStringUtf8().contains("/list"))
-                                    .map(entry -> toRead(entry.getKey().toStringUtf8(), entry.getValue()))
+                                    .filter(entry ->
+                                            entry.getKey().toStringUtf8().contains("/list"))
+                                    .map(entry ->
+                                            toRead(entry.getKey().toStringUtf8(), entry.getValue()))
                                     .toList();
                     recordRead("scan", startNanos, reads);
                 });
@@ -163,7 +171,8 @@ final class SimulatedTransactions extends SimulatedWorkload {
                                 .map(key ->
                                         get(client, key, context)
                                                 .thenAccept(response ->
-                                                        reads.add(toRead(key, response.getValue()))))
+                                                        reads.add(
+                                                                toRead(key, response.getValue()))))
                                 .toArray(CompletableFuture<?>[]::new))
                 .whenComplete((unused, unused2) ->
                         history.add(
@@ -271,8 +280,7 @@ final class SimulatedTransactions extends SimulatedWorkload {
 
     private static ListOperation toRead(String key, ByteString value) {
         return new ListOperation.Read(
-                key,
-                value.toStringUtf8().lines().mapToInt(Integer::parseInt).toArray());
+                key, value.toStringUtf8().lines().mapToInt(Integer::parseInt).toArray());
     }
 
     @Override

@@ -14,6 +14,8 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -27,17 +29,22 @@ final class SimulationRun {
     private static final int MAX_CLIENTS = 12;
     private static final int RECOVERY_SECONDS = 300;
 
-    /** A seed runs one or a few of these. */
     private static final List<Function<SimulatedCluster, SimulatedWorkload>> WORKLOADS =
-            List.of(
-                    SimulatedTransactions::new,
-                    SimulatedRegisters::new,
-                    SimulatedExpiry::new,
-                    SimulatedEtcd::new,
-                    SimulatedLeases::new,
-                    SimulatedWatches::new);
+            listWorkloads();
 
     private SimulationRun() {}
+
+    /** Lists each workload as often as its share of the product's code suggests. */
+    private static List<Function<SimulatedCluster, SimulatedWorkload>> listWorkloads() {
+        List<Function<SimulatedCluster, SimulatedWorkload>> all = new ArrayList<>();
+        all.addAll(Collections.nCopies(4, SimulatedTransactions::new));
+        all.addAll(Collections.nCopies(3, SimulatedEtcd::new));
+        all.addAll(Collections.nCopies(2, SimulatedLeases::new));
+        all.addAll(Collections.nCopies(2, SimulatedWatches::new));
+        all.add(SimulatedRegisters::new);
+        all.add(SimulatedExpiry::new);
+        return all;
+    }
 
     /** Returns the trace, the coverage and the violation of a seed. */
     static World execute(long seed) {
@@ -87,7 +94,7 @@ final class SimulationRun {
     private static void run(SimulatedCluster cluster, Nemesis nemesis) {
         World world = cluster.world;
         List<SimulatedWorkload> workloads =
-                world.pickSome(WORKLOADS).stream().map(each -> each.apply(cluster)).toList();
+                chooseWorkloads(world).stream().map(each -> each.apply(cluster)).toList();
         world.run(SECOND); // the stores register in the order of their IDs
         // Some seeds leave the regions idle, so that no client write hides a missing event.
         boolean isIdle = world.chance(0.1);
@@ -104,6 +111,15 @@ final class SimulationRun {
             workloads.forEach(SimulatedWorkload::check);
         }
         world.trace("checker", "the run ends after " + world.nextSequence() + " events");
+    }
+
+    /** A single workload is the cheapest per fault, but some bugs need the keys of another. */
+    private static List<Function<SimulatedCluster, SimulatedWorkload>> chooseWorkloads(
+            World world) {
+        return Stream.generate(() -> world.pick(WORKLOADS))
+                .limit(world.pick(List.of(1, 1, 1, 2, 3)))
+                .distinct()
+                .toList();
     }
 
     /** Runs the cluster until no work remains, and compares the replicas. */

@@ -240,7 +240,7 @@ public final class SimulatedClient implements ClusterClient {
                     } else if (world.nowNanos() >= endNanos) {
                         result.completeExceptionally(new UnavailableException("timed out"));
                     } else {
-                        long next = Math.min(2 * backoffNanos, 300 * MILLISECOND);
+                        long next = Math.min(4 * backoffNanos, 700 * MILLISECOND);
                         boolean isSilent = Futures.unwrap(failure) instanceof TimeoutException;
                         process.after(
                                 backoffNanos + (isSilent ? stallNanos : 0),

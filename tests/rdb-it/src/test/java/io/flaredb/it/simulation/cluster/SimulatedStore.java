@@ -7,8 +7,8 @@ import io.flaredb.it.simulation.raft.SimulatedHost;
 import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreTransport;
@@ -20,7 +20,6 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.meta.MergePhase;
 import io.flaredb.testfaults.DirectoryCopy;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
@@ -61,8 +60,9 @@ public final class SimulatedStore {
         var options =
                 StoreOptions.defaults()
                         .withEnvironment(environment)
-                        .withStorage(new StorageOptions(1 << 20, world.limit(2 << 10, 8 << 10, 1 << 20), 8 << 20))
-                        .withHeartbeatInterval(Duration.ofSeconds(1))
+                        .withStorage(
+                                new StorageOptions(
+                                        1 << 20, world.limit(2 << 10, 8 << 10, 1 << 20), 8 << 20))
                         .withWatchLimits(cluster.watchLimits)
                         .withLeaseReads(cluster.raft.settings().leaseReads())
                         .withAttachmentIndexBytes((int) world.limit(1, 1_000, 1 << 20))
@@ -93,6 +93,9 @@ public final class SimulatedStore {
                             transport)
                     == 0) {
                 node.start();
+                // It acts on RocksDB's file sizes, which differ between runs, and blocks its
+                // thread.
+                process.stall("store-compactor", Long.MAX_VALUE / 2);
                 started = true;
                 return;
             }

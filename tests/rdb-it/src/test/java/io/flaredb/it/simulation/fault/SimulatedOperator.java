@@ -5,6 +5,7 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.world.World;
@@ -18,7 +19,6 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
-import io.flaredb.bytes.internal.Namespace;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -113,7 +113,8 @@ final class SimulatedOperator {
         long store = focus.pickStore().id();
         return switch (command) {
             case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
-            case MERGE -> onLeader(focus, each -> rightNeighborOf(each) != null, this::mergeAnywhere);
+            case MERGE ->
+                    onLeader(focus, each -> rightNeighborOf(each) != null, this::mergeAnywhere);
             case ADD_PEER -> addPeer(focus);
             case REMOVE_PEER -> removePeer(focus);
             case RELOCATE -> onLeader(focus, unused -> true, leader -> relocate(leader, focus));
