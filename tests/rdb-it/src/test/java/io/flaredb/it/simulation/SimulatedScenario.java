@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.server.InitialRegions;
 import io.flaredb.it.simulation.cluster.SimulatedClient;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.raft.RaftSettings;
@@ -42,8 +43,7 @@ abstract class SimulatedScenario {
                             try (var started =
                                     new SimulatedCluster(
                                             world,
-                                            stores,
-                                            List.of(),
+                                            stores, new InitialRegions(3, List.of()),
                                             BYTES_PER_KEY,
                                             RaftSettings.PLAIN)) {
                                 cluster = started;

@@ -3,6 +3,7 @@ package io.flaredb.it.simulation;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.server.InitialRegions;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.fault.Nemesis;
 import io.flaredb.it.simulation.raft.RaftSettings;
@@ -25,8 +26,13 @@ import java.util.stream.Stream;
  * One seed: a minute of load and faults in virtual time, a recovery without faults, and the checks.
  */
 final class SimulationRun {
-    private static final int FAULT_SECONDS = 60;
-    private static final int MAX_CLIENTS = 12;
+    private static final long MIN_FAULT_NANOS = 40 * SECOND;
+    private static final long MAX_FAULT_NANOS = 240 * SECOND;
+
+    /** Gives all seeds a similar cost. */
+    private static final long MAX_EVENTS = 60_000;
+
+    private static final int MAX_CLIENTS = 10;
     private static final int RECOVERY_SECONDS = 300;
 
     private static final List<Function<SimulatedCluster, SimulatedWorkload>> WORKLOADS =
@@ -52,14 +58,15 @@ final class SimulationRun {
     }
 
     private static void run(World world) {
-        int stores = world.pick(List.of(3, 3, 4, 5, 6, 7));
+        int stores = world.pick(List.of(3, 3, 4, 5, 6, 7, 8));
+        int replicas = stores > 5 && world.chance(0.6) ? 5 : 3;
         List<Bytes> splitKeys =
                 Stream.of("c", "f").filter(unused -> world.chance(0.55)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster =
                 new SimulatedCluster(
-                        world, stores, splitKeys, bytesPerKey, RaftSettings.random(world))) {
-            cluster.setRouteEvictionProbability(world.limit(20, 90, 5) / 100.0);
+                        world, stores, new InitialRegions(replicas, splitKeys), bytesPerKey, RaftSettings.random(world))) {
+            cluster.setRouteEvictionProbability(world.limit(30, 90, 10) / 100.0);
             Nemesis nemesis = new Nemesis(cluster, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {
@@ -96,12 +103,13 @@ final class SimulationRun {
         List<SimulatedWorkload> workloads =
                 chooseWorkloads(world).stream().map(each -> each.apply(cluster)).toList();
         world.run(SECOND); // the stores register in the order of their IDs
-        // Some seeds leave the regions idle, so that no client write hides a missing event.
-        boolean isIdle = world.chance(0.1);
+        // With few clients, no write hides a missing event, and the nemesis gets further.
+        boolean isQuiet = world.chance(0.35);
         int maxClients = Math.max(3, MAX_CLIENTS / workloads.size());
-        workloads.forEach(
-                each -> each.start(isIdle ? 0 : world.random().nextInt(2, maxClients + 1)));
-        nemesis.run(FAULT_SECONDS * SECOND);
+        for (SimulatedWorkload workload : workloads) {
+            workload.start(isQuiet ? world.random().nextInt(2) : world.random().nextInt(2, maxClients + 1));
+        }
+        nemesis.run(() -> world.nowNanos() < MIN_FAULT_NANOS || (world.nowNanos() < MAX_FAULT_NANOS && world.nextSequence() < MAX_EVENTS));
 
         workloads.forEach(SimulatedWorkload::stop);
         awaitConvergence(cluster, workloads);

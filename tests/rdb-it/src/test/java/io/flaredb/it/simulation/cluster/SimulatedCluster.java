@@ -1,6 +1,5 @@
 package io.flaredb.it.simulation.cluster;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.raft.RaftSettings;
 import io.flaredb.it.simulation.raft.SimulatedGroup;
 import io.flaredb.it.simulation.raft.SimulatedHost;
@@ -42,17 +41,17 @@ public final class SimulatedCluster implements AutoCloseable {
     BiConsumer<SimulatedStore, Procedure.Transition> onTransition = (unused, unused2) -> {};
 
     /**
-     * Starts a cluster whose regions are on three stores.
+     * Starts a cluster.
      *
      * @param bytesPerKey the size that the schedulers see for each key
      */
     public SimulatedCluster(
             World world,
             int storeCount,
-            List<Bytes> splitKeys,
+            InitialRegions initialRegions,
             long bytesPerKey,
             RaftSettings settings) {
-        this.initialRegions = new InitialRegions(3, splitKeys);
+        this.initialRegions = initialRegions;
         this.world = world;
         this.bytesPerKey = bytesPerKey;
         this.watchLimits = chooseWatchLimits(world);
@@ -126,6 +125,18 @@ public final class SimulatedCluster implements AutoCloseable {
         return replicas().stream()
                 .filter(RegionPeer::isLeader)
                 .sorted(Comparator.comparing(leader -> leader.range().startInclusive()))
+                .toList();
+    }
+
+    /** Like {@link #leaders}, but without those that a leader with a higher term has replaced. */
+    public List<RegionPeer> latestLeaders() {
+        List<RegionPeer> all = leaders();
+        return all.stream()
+                .filter(leader ->
+                        all.stream()
+                                .noneMatch(other ->
+                                        other.id().equals(leader.id())
+                                                && other.state().term() > leader.state().term()))
                 .toList();
     }
 

@@ -7,6 +7,7 @@ import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.fault.SimulatedOperator.Command;
 import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
@@ -26,20 +27,18 @@ import org.jspecify.annotations.Nullable;
  * (the ABA problem).
  */
 final class Episode {
-    static final long MAX_NANOS = 30 * SECOND;
-
-    /** The choices for the share of the kinds of one type that are held. */
-    private static final List<Double> HELD_SHARES = List.of(0.0, 0.0, 0.0, 0.3, 0.3, 1.0);
+    static final long MAX_NANOS = 15 * SECOND;
 
     private final SimulatedCluster cluster;
     private final World world;
     private final FaultInjector injector;
     private final SimulatedOperator operator;
     private final Focus focus;
-    private final @Nullable Layout initial;
+    private final List<Layout> initial;
     private final Runnable releaseSteps;
     private final long endNanos;
     private final long maxWaitNanos;
+    private boolean hasOutage;
     private BooleanSupplier mayContinue = () -> true;
 
     /** Starts to hold steps, including those of the kind that is about to run, if there is one. */
@@ -53,7 +52,10 @@ final class Episode {
         this.injector = injector;
         this.operator = operator;
         this.focus = focus;
-        this.initial = focus.leader().map(Layout::of).orElse(null);
+        this.initial = cluster.latestLeaders().stream()
+                        .filter(each -> each.id().equals(focus.region()) || focus.stores().contains(cluster.storeOf(each)))
+                        .map(Layout::of)
+                        .toList();
         this.releaseSteps = holdSteps(next);
         this.endNanos = world.nowNanos() + MAX_NANOS;
         this.maxWaitNanos = world.between(20 * MILLISECOND, 4 * SECOND);
@@ -64,10 +66,20 @@ final class Episode {
         return focus;
     }
 
+    /** A held completion stops one operation, but a held thread stops much of its store. */
+    private double chooseHeldShare(Step.Type type) {
+        return world.pick(
+                switch (type) {
+                    case COMPLETION -> List.of(0.0, 0.3, 0.7, 1.0);
+                    case REQUEST, TASK -> List.of(0.0, 0.0, 0.0, 0.3, 0.7);
+                    case THREAD -> List.of(0.0, 0.0, 0.0, 0.2);
+                });
+    }
+
     private Runnable holdSteps(Step.@Nullable Kind next) {
         Map<Step.Type, Double> shares = new EnumMap<>(Step.Type.class);
         for (Step.Type type : Step.Type.values()) {
-            shares.put(type, world.pick(HELD_SHARES));
+            shares.put(type, chooseHeldShare(type));
         }
         Map<Step.Kind, Boolean> isHeld = new HashMap<>();
         List<String> hosts = focus.stores().stream().map(each -> each.process().host()).toList();
@@ -82,44 +94,82 @@ final class Episode {
     }
 
     /** Runs a few kinds of faults and commands in random order, while a condition holds. */
-    void run(List<Fault> faults, List<Command> commands, BooleanSupplier condition) {
+    void run(List<Fault> faults, List<Fault> outages, List<Command> commands, BooleanSupplier condition) {
         mayContinue = () -> world.nowNanos() < endNanos && condition.getAsBoolean();
-        List<Fault> usedFaults = world.pickSome(faults);
-        List<Runnable> actions = new ArrayList<>();
-        for (long i = world.chance(0.85) ? world.between(1, 12) : 0; i > 0; i--) {
-            actions.add(() -> inject(world.pick(usedFaults)));
-        }
-        for (long i = world.chance(0.7) ? world.between(2, 16) : 0; i > 0; i--) {
-            actions.add(() -> await(operator.issue(world.pick(commands), focus)));
-        }
-        Collections.shuffle(actions, world.random());
-        for (Runnable action : actions) {
+        for (Runnable action : chooseActions(faults, outages, commands)) {
             if (mayContinue.getAsBoolean()) {
                 if (world.chance(0.4)) {
-                    world.wakeClients();
-                    world.runWhile(world.between(MILLISECOND / 2, 20 * MILLISECOND), mayContinue);
+                    wakeClients();
                 }
                 action.run();
             }
         }
         operator.abandonLayout();
+        mayContinue = condition;
+        if (hasOutage && world.chance(0.5)) {
+            cluster.latestLeaders().stream()
+                    .map(RegionPeer::id)
+                    .distinct()
+                    .forEach(region -> injector.compactWithout(focus.stores(), region));
+            world.runWhile(SECOND / 8, mayContinue);
+        }
         injector.endAll();
-        if (initial != null && world.chance(0.5)) {
-            CompletableFuture<?> restored = operator.restore(initial);
-            world.runWhile(5 * SECOND, () -> !restored.isDone() && condition.getAsBoolean());
-            operator.abandonLayout();
+        if (world.chance(0.5)) {
+            restore();
         }
         world.trace("faults", "episode ends");
         releaseSteps.run();
     }
 
-    private void inject(Fault fault) {
-        if (world.chance(0.25)) {
-            injector.inject(fault, focus, MAX_NANOS);
-            world.runWhile(world.between(MILLISECOND, maxWaitNanos), mayContinue);
-        } else {
-            await(injector.inject(fault, focus, world.between(maxWaitNanos / 4, 2 * maxWaitNanos)));
+    private List<Runnable> chooseActions(List<Fault> faults, List<Fault> outages, List<Command> commands) {
+        List<Fault> usedFaults = world.pickSome(faults);
+        List<Runnable> actions = new ArrayList<>();
+        for (long i = world.chance(0.6) ? world.between(1, 10) : 0; i > 0; i--) {
+            actions.add(() -> inject(world.pick(usedFaults)));
         }
+        for (long i = world.chance(0.7) ? world.between(2, 10) : 0; i > 0; i--) {
+            actions.add(() -> await(operator.issue(world.pick(commands), focus)));
+        }
+        Collections.shuffle(actions, world.random());
+        if (world.chance(0.6)) {
+            actions.add(world.random().nextInt(actions.size() / 2 + 1), () -> startOutage(world.pick(outages)));
+        }
+        if (world.chance(0.2)) {
+            actions.addFirst(() -> injectUntilEnd(Fault.LAGGING_REPLICA));
+        }
+        actions.addFirst(this::wakeClients);
+        return actions;
+    }
+
+    private void wakeClients() {
+        world.wakeClients();
+        world.runWhile(world.between(MILLISECOND / 2, 20 * MILLISECOND), mayContinue);
+    }
+
+    private void inject(Fault fault) {
+        long nanos = world.between(maxWaitNanos / 4, 2 * maxWaitNanos);
+        await(injector.inject(fault, focus.pickStore(), focus, nanos));
+    }
+
+    private void injectUntilEnd(Fault fault) {
+        focus.stores().forEach(store -> injector.inject(fault, store, focus, 2 * MAX_NANOS));
+    }
+
+    /** Usually waits until the other stores have noticed the outage. */
+    private void startOutage(Fault fault) {
+        hasOutage = true;
+        injectUntilEnd(fault);
+        if (world.chance(0.7)) {
+            world.runWhile(world.random().nextLong(SECOND, 2 * SECOND), mayContinue);
+        }
+    }
+
+    private void restore() {
+        for (Layout layout : initial) {
+            CompletableFuture<?> restored = operator.restore(layout);
+            world.runWhile(3 * SECOND, () -> !restored.isDone() && mayContinue.getAsBoolean());
+        }
+        operator.abandonLayout();
     }
 
     /**

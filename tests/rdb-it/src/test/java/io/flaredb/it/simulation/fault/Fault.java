@@ -1,5 +1,7 @@
 package io.flaredb.it.simulation.fault;
 
+import java.util.List;
+
 /** The kinds of faults. {@link FaultInjector} implements them. */
 enum Fault {
     CRASH,
@@ -25,5 +27,9 @@ enum Fault {
     /** The store holds all steps of one kind. */
     SLOW_STEP,
     /** The store flushes its data, which changes what a crash loses. */
-    FLUSH
+    FLUSH;
+
+    /** The faults that keep a replica from following its log, while the others continue. */
+    static final List<Fault> OUTAGES =
+            List.of(CRASH, PAUSE, ISOLATION, PARTITION, DISCONNECTED_REPLICA, STALLED_LOG);
 }

@@ -10,6 +10,7 @@ import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -21,6 +22,9 @@ import java.util.function.Supplier;
 final class FaultInjector {
     /** A restart costs as much real time as a few seconds of simulation. */
     private static final long NANOS_PER_CRASH = 4 * SECOND;
+
+    /** An election may take one, and a compaction keeps the entries since the previous one. */
+    private static final int COMPACTION_ROUNDS = 4;
 
     /** Its cutoff matches no session. */
     private static final RaftCommand NO_OP = new RaftCommand.ExpireSessions(0);
@@ -40,10 +44,12 @@ final class FaultInjector {
         this.stepKinds = stepKinds;
     }
 
-    /** Injects a fault for at most a given time. The result completes when the fault ends. */
-    CompletableFuture<?> inject(Fault fault, Focus focus, long nanos) {
+    /**
+     * Injects a fault at a store for at most a given time. The result completes when the fault
+     * ends.
+     */
+    CompletableFuture<?> inject(Fault fault, SimulatedStore store, Focus focus, long nanos) {
         CompletableFuture<Boolean> ended = new CompletableFuture<>();
-        SimulatedStore store = focus.pickStore();
         RegionPeer replica = focus.pickReplica(store.replicas()).orElse(null);
         SimulatedGroup<?> group =
                 replica == null ? null : SimulatedCluster.groupOf(replica).orElse(null);
@@ -92,7 +98,7 @@ final class FaultInjector {
             case DISCONNECTED_REPLICA -> disconnect(group, nanos, ended);
             case MISSED_ENTRIES -> {
                 disconnect(group, 10 * SECOND, ended);
-                compactWithout(replica, 3, ended);
+                compactWithout(List.of(store), replica.id()).thenRun(() -> ended.complete(true));
             }
             case STALLED_LOG -> {
                 group.acceptEntriesThrough(group.lastEntry().getIndex() + world.between(1, 8) - 1);
@@ -159,26 +165,33 @@ final class FaultInjector {
         ended.thenRun(() -> group.disconnect(0));
     }
 
-    /** Needs several rounds, because a compaction keeps the entries since the previous one. */
-    private void compactWithout(RegionPeer absent, int rounds, CompletableFuture<Boolean> ended) {
+    /** Makes the other replicas of a region elect a leader, and drop the entries that some miss. */
+    CompletableFuture<?> compactWithout(List<SimulatedStore> absent, RegionId region) {
+        CompletableFuture<Boolean> done = new CompletableFuture<>();
+        compactWithout(absent, region, COMPACTION_ROUNDS, done);
+        return done;
+    }
+
+    private void compactWithout(
+            List<SimulatedStore> absent, RegionId region, int rounds, CompletableFuture<Boolean> done) {
         List<RegionPeer> others =
                 cluster.replicas().stream()
-                        .filter(each -> each.id().equals(absent.id()) && each != absent)
+                        .filter(each -> each.id().equals(region) && !absent.contains(cluster.storeOf(each)))
                         .toList();
-        RegionPeer leader = others.stream().filter(RegionPeer::isLeader).findFirst().orElse(null);
-        if (ended.isDone() || rounds == 0 || others.isEmpty()) {
-            ended.complete(true);
-        } else if (leader == null) {
-            RegionPeer candidate = world.pick(others);
-            SimulatedCluster.groupOf(candidate)
-                    .ifPresent(group ->
-                            cluster.storeOf(candidate).process().execute(group::forceElection));
-            world.after(SECOND / 20, () -> compactWithout(absent, rounds, ended));
-        } else {
-            cluster.storeOf(leader)
-                    .process()
-                    .execute(() -> leader.propose(NO_OP).thenRun(() -> leader.group().snapshot()));
-            world.after(SECOND / 50, () -> compactWithout(absent, rounds - 1, ended));
+        if (rounds == 0 || others.isEmpty()) {
+            done.complete(true);
+            return;
         }
+        RegionPeer next = others.stream().filter(RegionPeer::isLeader).findFirst().orElseGet(() -> world.pick(others));
+        cluster.storeOf(next)
+                .process()
+                .execute(() -> {
+                    if (next.isLeader()) {
+                        next.propose(NO_OP).thenRun(() -> next.group().snapshot());
+                    } else {
+                        SimulatedCluster.groupOf(next).ifPresent(SimulatedGroup::forceElection);
+                    }
+                });
+        world.after(SECOND / 40, () -> compactWithout(absent, region, rounds - 1, done));
     }
 }

@@ -7,6 +7,8 @@ import io.flaredb.it.simulation.world.World;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
+import io.flaredb.bytes.KeyRange;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -15,13 +17,15 @@ import org.jspecify.annotations.Nullable;
 /**
  * The stores and the region at which most faults and commands of an episode aim. Deep bugs need
  * several events on one replica, which independent choices would rarely produce.
+ *
+ * @param range the keys of the region at the start of the episode
  */
-record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable RegionId region) {
+record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable RegionId region, KeyRange range) {
     private static final double HIT_PROBABILITY = 0.8;
 
     /** Returns a focus on no particular store or region. */
     static Focus none(SimulatedCluster cluster) {
-        return new Focus(cluster, cluster.stores, null);
+        return new Focus(cluster, cluster.stores, null, KeyRange.ALL);
     }
 
     /**
@@ -43,12 +47,21 @@ record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable Re
                 .map(cluster::storeOf)
                 .forEach(members::add);
         SimulatedStore first = world.chance(0.6) ? store : world.pick(members);
-        SimulatedStore second = world.chance(0.4) ? world.pick(members) : first;
-        return new Focus(cluster, Stream.of(first, second).distinct().toList(), region);
+        List<SimulatedStore> others = members.stream().filter(each -> each != first).distinct().toList();
+        boolean toleratesTwo = others.size() >= 4;
+        SimulatedStore second =
+                !others.isEmpty() && world.chance(toleratesTwo ? 0.75 : 0.15) ? world.pick(others) : first;
+        KeyRange range =
+                cluster.replicas().stream()
+                        .filter(each -> each.id().equals(region))
+                        .max(Comparator.comparing(RegionPeer::epochVersion))
+                        .map(RegionPeer::range)
+                        .orElse(KeyRange.ALL);
+        return new Focus(cluster, Stream.of(first, second).distinct().toList(), region, range);
     }
 
     Optional<RegionPeer> leader() {
-        return cluster.leaders().stream().filter(each -> each.id().equals(region)).findFirst();
+        return cluster.latestLeaders().stream().filter(each -> each.id().equals(region)).findFirst();
     }
 
     private boolean hits() {

@@ -47,6 +47,7 @@ public final class Nemesis {
     private final SimulatedOperator operator;
     private final LivenessChecker liveness;
     private final List<Fault> faults;
+    private final List<Fault> outages;
     private final List<List<Command>> commandGroups;
     private final Set<Step.Kind> stepKinds = new LinkedHashSet<>();
     private final Map<FailPoint, Long> hitsUntilCrash = new EnumMap<>(FailPoint.class);
@@ -62,6 +63,7 @@ public final class Nemesis {
         this.operator = new SimulatedOperator(cluster, prefixes);
         this.liveness = new LivenessChecker(cluster);
         this.faults = world.pickAbout(0.4, List.of(Fault.values()));
+        this.outages = world.pickAbout(0.4, Fault.OUTAGES);
         this.commandGroups = world.pickAbout(0.55, SimulatedOperator.GROUPS);
         if (world.chance(0.5)) {
             for (FailPoint point : world.pickAbout(0.15, List.of(FailPoint.values()))) {
@@ -75,16 +77,15 @@ public final class Nemesis {
         return point.compareTo(FailPoint.TRANSACTION_FINISHED) <= 0;
     }
 
-    /** Runs episodes for about a given time. Afterwards no fault remains. */
-    public void run(long nanos) {
+    /** Runs episodes while a condition holds. Afterwards no fault remains. */
+    public void run(BooleanSupplier condition) {
         world.trace(
                 "faults",
                 "enabled: %s, %s, crashes at %s".formatted(faults, commandGroups, hitsUntilCrash));
         double stallProbability = world.chance(0.5) ? world.between(1, 100) / 20_000.0 : 0;
         double lossProbability = world.chance(0.5) ? world.between(1, 100) / 2_000.0 : 0;
         operator.start();
-        long endNanos = world.nowNanos() + nanos;
-        while (world.nowNanos() < endNanos && world.violation() == null) {
+        while (condition.getAsBoolean() && world.violation() == null) {
             setNoise(stallProbability, lossProbability, true);
             Episode episode = awaitTrigger();
             if (episode != null) {
@@ -127,11 +128,11 @@ public final class Nemesis {
     private void run(Episode episode, BooleanSupplier condition) {
         List<Command> commands =
                 world.pickAbout(0.7, commandGroups).stream().flatMap(List::stream).toList();
-        episode.run(faults, commands, condition);
+        episode.run(faults, outages, commands, condition);
     }
 
     private void checkLiveness(Focus focus) {
-        if (world.chance(0.5)) {
+        if (world.chance(0.7)) {
             SimulatedStore lost =
                     focus.leader()
                             .filter(unused -> world.chance(0.7))

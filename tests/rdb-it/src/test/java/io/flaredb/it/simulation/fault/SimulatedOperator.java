@@ -20,6 +20,7 @@ import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -49,7 +50,7 @@ final class SimulatedOperator {
     static final List<List<Command>> GROUPS =
             List.of(
                     List.of(Command.SPLIT, Command.MERGE),
-                    List.of(Command.ADD_PEER, Command.REMOVE_PEER),
+                    List.of(Command.ADD_PEER, Command.REMOVE_PEER, Command.RELOCATE),
                     List.of(Command.RELOCATE),
                     List.of(Command.TRANSFER_LEADER),
                     List.of(Command.TOGGLE_DECOMMISSION),
@@ -84,7 +85,7 @@ final class SimulatedOperator {
                                 .toList();
         this.maxRegions = (int) world.between(3, 7);
         this.minPeers = world.random().nextInt(1, 4);
-        this.maxPeers = world.random().nextInt(3, 6);
+        this.maxPeers = world.random().nextInt(4, 7);
     }
 
     /** Pauses some schedulers, so that they do not undo the commands. */
@@ -132,7 +133,7 @@ final class SimulatedOperator {
             Focus focus,
             Predicate<RegionPeer> qualifies,
             Function<RegionPeer, CompletableFuture<?>> command) {
-        return focus.pickReplica(cluster.leaders().stream().filter(qualifies).toList())
+        return focus.pickReplica((world.chance(0.1) ? cluster.leaders() : cluster.latestLeaders()).stream().filter(qualifies).toList())
                 .<CompletableFuture<?>>map(command)
                 .orElse(DONE);
     }
@@ -154,7 +155,7 @@ final class SimulatedOperator {
     }
 
     private CompletableFuture<?> split(RegionPeer leader) {
-        boolean hasRoom = cluster.leaders().size() < maxRegions || rightNeighborOf(leader) == null;
+        boolean hasRoom = cluster.latestLeaders().size() < maxRegions || rightNeighborOf(leader) == null;
         return hasRoom ? split(leader, world.pick(keysIn(leader))) : mergeAnywhere(leader);
     }
 
@@ -171,7 +172,7 @@ final class SimulatedOperator {
                 || Namespace.containing(leader.range().startInclusive()) != null) {
             return null;
         }
-        return cluster.leaders().stream()
+        return cluster.latestLeaders().stream()
                 .filter(each -> each.range().startInclusive().equals(end))
                 .findFirst()
                 .orElse(null);
@@ -202,21 +203,29 @@ final class SimulatedOperator {
         return nodeOf(leader).rangeChanges().merge(leader, source.value());
     }
 
+    /** Replaces one, some or all peers, and sometimes changes their number. */
     private CompletableFuture<?> relocate(RegionPeer leader, Focus focus) {
-        List<Long> candidates =
-                new ArrayList<>(cluster.stores.stream().map(SimulatedStore::id).toList());
-        if (world.chance(0.7)) { // they may not respond
-            focus.stores().forEach(store -> candidates.remove(Long.valueOf(store.id())));
+        List<Long> current = Layout.storesOf(leader);
+        List<Long> stores = new ArrayList<>(current);
+        Collections.shuffle(stores, world.random());
+        int size = world.chance(0.7) ? current.size() : world.random().nextInt(1, 6);
+        int kept = world.pick(List.of(0, current.size() / 2, current.size() - 1));
+        stores.subList(Math.min(kept, size), stores.size()).clear();
+
+        // The stores of the focus may not respond.
+        List<SimulatedStore> avoided = world.chance(0.8) ? focus.stores() : List.of();
+        List<SimulatedStore> candidates = new ArrayList<>(cluster.stores);
+        Collections.shuffle(candidates, world.random());
+        candidates.stream()
+                .filter(store -> !current.contains(store.id()) && !avoided.contains(store))
+                .limit(size - stores.size())
+                .forEach(store -> stores.add(store.id()));
+        if (stores.isEmpty()) {
+            stores.add(leader.self().getStoreId());
         }
-        if (world.chance(0.4)) {
-            candidates.removeAll(Layout.storesOf(leader));
-        }
-        List<Long> stores =
-                world.pickAbout(
-                        world.pick(List.of(0.3, 0.6, 0.9)),
-                        candidates.isEmpty() ? Layout.storesOf(leader) : candidates);
-        KeyRange range = world.chance(0.5) ? leader.range() : KeyRange.ALL;
-        return pursue(new Layout(range, stores, world.pick(stores)), /* asOneRegion= */ false);
+        KeyRange range =
+                focus.range().contains(leader.range().startInclusive()) ? focus.range() : leader.range();
+        return pursue(new Layout(range, stores, stores.getFirst()), /* asOneRegion= */ false);
     }
 
     /** Issues commands until the range of a layout is one region with that layout again. */
@@ -243,7 +252,7 @@ final class SimulatedOperator {
             int failuresLeft,
             CompletableFuture<Boolean> ended) {
         List<RegionPeer> leaders =
-                cluster.leaders().stream()
+                cluster.latestLeaders().stream()
                         .filter(each -> !each.range().intersect(layout.range()).isEmpty())
                         .toList();
         List<Supplier<CompletableFuture<?>>> commands = new ArrayList<>();
@@ -287,10 +296,11 @@ final class SimulatedOperator {
         layout.stores().stream()
                 .filter(store -> !current.contains(store))
                 .forEach(store -> commands.add(() -> addPeer(leader, store)));
+        boolean mayRemove = current.size() > 1 && (commands.isEmpty() || world.chance(0.3));
         current.stream()
-                .filter(store -> current.size() > 1 && !layout.stores().contains(store))
+                .filter(store -> mayRemove && !layout.stores().contains(store))
                 .forEach(store -> commands.add(() -> removePeer(leader, store)));
-        if (commands.isEmpty() && leader.self().getStoreId() != layout.leader()) {
+        if (commands.isEmpty() && asOneRegion && leader.self().getStoreId() != layout.leader()) {
             commands.add(() -> transferLeader(leader, layout.leader()));
         }
         return commands;
