@@ -123,7 +123,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         return reads.snapshotRead(
                 permissions,
                 (reader, state, region, responseBytes) -> {
-                    HistoryHolds holds = HistoryHolds.of(storage);
+                    HistoryHolds holds = HistoryHolds.of(storage, region.scheduler());
                     Namespace namespace = reader.layout().namespace();
                     long id = region.scheduler().random().nextLong();
                     holds.hold(
@@ -164,10 +164,10 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
         }
         return reads.snapshotRead(
                 permissions,
-                (reader, state, unused, responseBytes) -> {
+                (reader, state, region, responseBytes) -> {
                     HistoryHold hold = request.getHold();
                     if (list.getCount() <= 0) {
-                        HistoryHolds.of(storage).release(hold.getId());
+                        HistoryHolds.of(storage, region.scheduler()).release(hold.getId());
                         return KeySpaceResponse.newBuilder();
                     }
                     if (hold.getVersionBase() != state.getVersionBase()) {
@@ -179,7 +179,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                             before.revision() - 1,
                             state.getSweepRevision(),
                             state.getRevision() - (before.ordinal() > 0 ? 1 : 0));
-                    HistoryHolds.of(storage)
+                    HistoryHolds.of(storage, region.scheduler())
                             .hold(hold.getId(), reader.layout().namespace(), hold.getRevision());
                     int pageBytes = RangeQuery.pageBytesOf(list.getRange());
                     responseBytes.accept(pageBytes);

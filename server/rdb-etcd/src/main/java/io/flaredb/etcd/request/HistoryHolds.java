@@ -1,5 +1,7 @@
 package io.flaredb.etcd.request;
 
+import com.google.common.base.Ticker;
+import io.flaredb.rpc.time.TaskScheduler;
 import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.collect.MapMaker;
@@ -25,13 +27,21 @@ final class HistoryHolds {
 
     private record Hold(Namespace namespace, long revision) {}
 
-    private final Cache<Long, Hold> byId =
-            CacheBuilder.newBuilder().expireAfterWrite(TTL).maximumSize(MAX_HOLDS).build();
+    private final Cache<Long, Hold> byId;
 
-    private HistoryHolds() {}
+    private HistoryHolds(TaskScheduler scheduler) {
+        Ticker ticker =
+                new Ticker() {
+                    @Override
+                    public long read() {
+                        return scheduler.nanoTime();
+                    }
+                };
+        byId = CacheBuilder.newBuilder().ticker(ticker).expireAfterWrite(TTL).maximumSize(MAX_HOLDS).build();
+    }
 
-    static HistoryHolds of(ExtensionStorage storage) {
-        return BY_STORE.computeIfAbsent(storage, unused -> new HistoryHolds());
+    static HistoryHolds of(ExtensionStorage storage, TaskScheduler scheduler) {
+        return BY_STORE.computeIfAbsent(storage, unused -> new HistoryHolds(scheduler));
     }
 
     void hold(long id, Namespace namespace, long revision) {

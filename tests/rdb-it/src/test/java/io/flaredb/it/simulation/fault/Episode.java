@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * A series of faults and commands at one focus, while the stores of that focus hold some of their
  * steps.
  *
- * <p>Half of the episodes restore the region's range, stores and leader before the steps resume. A
+ * <p>Most episodes restore the region's range, stores and leader before the last steps resume. A
  * resumed step then passes every check of these, although the state behind them has been replaced
  * (the ABA problem).
  */
@@ -35,7 +35,7 @@ final class Episode {
     private final SimulatedOperator operator;
     private final Focus focus;
     private final List<Layout> initial;
-    private final Runnable releaseSteps;
+    private final HeldSteps held;
     private final long endNanos;
     private final long maxWaitNanos;
     private boolean hasOutage;
@@ -56,7 +56,7 @@ final class Episode {
                         .filter(each -> each.id().equals(focus.region()) || focus.stores().contains(cluster.storeOf(each)))
                         .map(Layout::of)
                         .toList();
-        this.releaseSteps = holdSteps(next);
+        this.held = new HeldSteps(world, focus.stores(), next);
         this.endNanos = world.nowNanos() + MAX_NANOS;
         this.maxWaitNanos = world.between(20 * MILLISECOND, 4 * SECOND);
         world.reached("episode");
@@ -64,33 +64,6 @@ final class Episode {
 
     Focus focus() {
         return focus;
-    }
-
-    /** A held completion stops one operation, but a held thread stops much of its store. */
-    private double chooseHeldShare(Step.Type type) {
-        return world.pick(
-                switch (type) {
-                    case COMPLETION -> List.of(0.0, 0.3, 0.7, 1.0);
-                    case REQUEST, TASK -> List.of(0.0, 0.0, 0.0, 0.3, 0.7);
-                    case THREAD -> List.of(0.0, 0.0, 0.0, 0.2);
-                });
-    }
-
-    private Runnable holdSteps(Step.@Nullable Kind next) {
-        Map<Step.Type, Double> shares = new EnumMap<>(Step.Type.class);
-        for (Step.Type type : Step.Type.values()) {
-            shares.put(type, chooseHeldShare(type));
-        }
-        Map<Step.Kind, Boolean> isHeld = new HashMap<>();
-        List<String> hosts = focus.stores().stream().map(each -> each.process().host()).toList();
-        return world.steps.hold(step ->
-                hosts.contains(step.process().host())
-                        && isHeld.computeIfAbsent(
-                                step.kind(),
-                                kind ->
-                                        kind.equals(next)
-                                                || world.chance(
-                                                        shares.getOrDefault(kind.type(), 0.0))));
     }
 
     /** Runs a few kinds of faults and commands in random order, while a condition holds. */
@@ -114,11 +87,12 @@ final class Episode {
             world.runWhile(SECOND / 8, mayContinue);
         }
         injector.endAll();
-        if (world.chance(0.5)) {
+        held.releaseSome();
+        if (world.chance(0.6)) {
             restore();
         }
         world.trace("faults", "episode ends");
-        releaseSteps.run();
+        held.releaseAll();
     }
 
     private List<Runnable> chooseActions(List<Fault> faults, List<Fault> outages, List<Command> commands) {
@@ -134,9 +108,6 @@ final class Episode {
         if (world.chance(0.6)) {
             actions.add(world.random().nextInt(actions.size() / 2 + 1), () -> startOutage(world.pick(outages)));
         }
-        if (world.chance(0.2)) {
-            actions.addFirst(() -> injectUntilEnd(Fault.LAGGING_REPLICA));
-        }
         actions.addFirst(this::wakeClients);
         return actions;
     }
@@ -151,14 +122,10 @@ final class Episode {
         await(injector.inject(fault, focus.pickStore(), focus, nanos));
     }
 
-    private void injectUntilEnd(Fault fault) {
-        focus.stores().forEach(store -> injector.inject(fault, store, focus, 2 * MAX_NANOS));
-    }
-
     /** Usually waits until the other stores have noticed the outage. */
     private void startOutage(Fault fault) {
         hasOutage = true;
-        injectUntilEnd(fault);
+        focus.stores().forEach(store -> injector.inject(fault, store, focus, 2 * MAX_NANOS));
         if (world.chance(0.7)) {
             world.runWhile(world.random().nextLong(SECOND, 2 * SECOND), mayContinue);
         }

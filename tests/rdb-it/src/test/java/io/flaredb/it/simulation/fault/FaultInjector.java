@@ -104,7 +104,7 @@ final class FaultInjector {
                 group.acceptEntriesThrough(group.lastEntry().getIndex() + world.between(1, 8) - 1);
                 ended.thenRun(() -> group.acceptEntriesThrough(Long.MAX_VALUE));
             }
-            case LAGGING_REPLICA -> hold(store, new Step.Kind("apply", Step.Type.THREAD), ended);
+            case LAGGING_REPLICA -> hold(store, HeldSteps.APPLY, ended);
             case SLOW_STEP -> hold(store, stepKinds.get(), ended);
             case FLUSH -> {
                 store.process().execute(() -> store.node().engine().replicas().flush());
