@@ -41,11 +41,14 @@ final class SimulatedTransactions extends SimulatedWorkload {
     private final double snapshotShare;
     private final double scanShare;
     private final double priorityShare;
+    private final double privateShare;
     private int lastElement;
+    private int lastPrivateList;
 
     SimulatedTransactions(SimulatedCluster cluster) {
         super(cluster, "lists");
         this.listsPerPrefix = (int) world.between(1, 6);
+        this.privateShare = world.pick(List.of(0.0, 0.3, 0.7));
         this.snapshotShare = world.pick(List.of(0.0, 0.05, 0.2));
         this.scanShare = world.pick(List.of(0.0, 0.1, 0.3));
         this.priorityShare = world.pick(List.of(0.0, 0.1, 0.5));
@@ -68,10 +71,12 @@ final class SimulatedTransactions extends SimulatedWorkload {
                     .setDurationMs(world.random().nextInt(3_000))
                     .setExclusive(world.chance(0.5));
         }
+        // A conflict would abort a delayed commit before it could show a bug.
+        String privateList = world.chance(privateShare) ? "list-" + ++lastPrivateList : null;
         NavigableMap<String, CompletableFuture<CasGetResponse>> reads = new TreeMap<>();
         for (int i = world.random().nextInt(4); i >= 0; i--) {
             reads.computeIfAbsent(
-                    chooseKey(chooseList()), key -> read(client, key, context.build()));
+                    chooseKey(privateList != null ? privateList : chooseList()), key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
                 .thenCompose(unused -> {

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.fault.Nemesis;
+import io.flaredb.it.simulation.fault.Theme;
 import io.flaredb.it.simulation.raft.RaftSettings;
 import io.flaredb.it.simulation.world.FailureLog;
 import io.flaredb.it.simulation.world.World;
@@ -23,7 +24,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * One seed: a minute of load and faults in virtual time, a recovery without faults, and the checks.
+ * One seed: load and faults in virtual time, a recovery without faults, and the checks.
  */
 final class SimulationRun {
     private static final long MIN_FAULT_NANOS = 40 * SECOND;
@@ -58,19 +59,20 @@ final class SimulationRun {
     }
 
     private static void run(World world) {
-        int stores = world.pick(List.of(3, 3, 4, 5, 6, 7, 8));
-        int replicas = stores > 5 && world.chance(0.6) ? 5 : 3;
+        Theme theme = Theme.choose(world);
+        int stores = theme.chooseStores(world);
+        int replicas = stores > 5 && world.chance(0.7) ? 5 : 3;
         List<Bytes> splitKeys =
-                Stream.of("c", "f").filter(unused -> world.chance(0.55)).map(Bytes::utf8).toList();
+                Stream.of("c", "f").filter(unused -> world.chance(0.65)).map(Bytes::utf8).toList();
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster =
                 new SimulatedCluster(
                         world, stores, new InitialRegions(replicas, splitKeys), bytesPerKey, RaftSettings.random(world))) {
             cluster.setRouteEvictionProbability(world.limit(30, 90, 10) / 100.0);
-            Nemesis nemesis = new Nemesis(cluster, SimulatedWorkload.LETTERS);
+            Nemesis nemesis = new Nemesis(cluster, theme, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {
-                run(cluster, nemesis);
+                run(cluster, nemesis, theme.choosesBusyClients(world));
             } finally {
                 FailPoint.OBSERVER.remove();
             }
@@ -98,16 +100,14 @@ final class SimulationRun {
         }
     }
 
-    private static void run(SimulatedCluster cluster, Nemesis nemesis) {
+    private static void run(SimulatedCluster cluster, Nemesis nemesis, boolean isBusy) {
         World world = cluster.world;
         List<SimulatedWorkload> workloads =
-                chooseWorkloads(world).stream().map(each -> each.apply(cluster)).toList();
+                chooseWorkloads(world, isBusy).stream().map(each -> each.apply(cluster)).toList();
         world.run(SECOND); // the stores register in the order of their IDs
-        // With few clients, no write hides a missing event, and the nemesis gets further.
-        boolean isQuiet = world.chance(0.35);
         int maxClients = Math.max(3, MAX_CLIENTS / workloads.size());
         for (SimulatedWorkload workload : workloads) {
-            workload.start(isQuiet ? world.random().nextInt(2) : world.random().nextInt(2, maxClients + 1));
+            workload.start(isBusy ? world.random().nextInt(2, maxClients + 1) : world.random().nextInt(2));
         }
         nemesis.run(() -> world.nowNanos() < MIN_FAULT_NANOS || (world.nowNanos() < MAX_FAULT_NANOS && world.nextSequence() < MAX_EVENTS));
 
@@ -123,7 +123,10 @@ final class SimulationRun {
 
     /** A single workload is the cheapest per fault, but some bugs need the keys of another. */
     private static List<Function<SimulatedCluster, SimulatedWorkload>> chooseWorkloads(
-            World world) {
+            World world, boolean isBusy) {
+        if (!isBusy) {
+            return List.of(world.chance(0.5) ? SimulatedRegisters::new : SimulatedTransactions::new);
+        }
         return Stream.generate(() -> world.pick(WORKLOADS))
                 .limit(world.pick(List.of(1, 1, 1, 2, 3)))
                 .distinct()

@@ -166,7 +166,7 @@ public final class EtcdClients {
         }
         if (world.chance(0.7)) {
             repeat(world.between(2 * SECOND, 20 * SECOND), snapshots::saveAnywhere);
-            repeat(3 * SECOND, snapshots::rescue);
+            repeat(2 * SECOND, snapshots::rescue);
         }
         if (world.chance(0.25)) {
             endpoints.process.after(world.random().nextLong(50 * SECOND), this::writeHugeValues);

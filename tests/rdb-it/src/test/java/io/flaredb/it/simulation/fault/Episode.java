@@ -4,7 +4,6 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
-import io.flaredb.it.simulation.fault.SimulatedOperator.Command;
 import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.server.region.RegionPeer;
@@ -67,9 +66,9 @@ final class Episode {
     }
 
     /** Runs a few kinds of faults and commands in random order, while a condition holds. */
-    void run(List<Fault> faults, List<Fault> outages, List<Command> commands, BooleanSupplier condition) {
+    void run(Swarm swarm, BooleanSupplier condition) {
         mayContinue = () -> world.nowNanos() < endNanos && condition.getAsBoolean();
-        for (Runnable action : chooseActions(faults, outages, commands)) {
+        for (Runnable action : chooseActions(swarm)) {
             if (mayContinue.getAsBoolean()) {
                 if (world.chance(0.4)) {
                     wakeClients();
@@ -79,7 +78,7 @@ final class Episode {
         }
         operator.abandonLayout();
         mayContinue = condition;
-        if (hasOutage && world.chance(0.5)) {
+        if (hasOutage && world.chance(0.6)) {
             cluster.latestLeaders().stream()
                     .map(RegionPeer::id)
                     .distinct()
@@ -95,18 +94,20 @@ final class Episode {
         held.releaseAll();
     }
 
-    private List<Runnable> chooseActions(List<Fault> faults, List<Fault> outages, List<Command> commands) {
-        List<Fault> usedFaults = world.pickSome(faults);
+    private List<Runnable> chooseActions(Swarm swarm) {
         List<Runnable> actions = new ArrayList<>();
-        for (long i = world.chance(0.6) ? world.between(1, 10) : 0; i > 0; i--) {
-            actions.add(() -> inject(world.pick(usedFaults)));
+        for (long i = world.chance(0.5) ? world.between(1, 10) : 0; i > 0; i--) {
+            actions.add(() -> inject(world.pick(swarm.faults())));
         }
-        for (long i = world.chance(0.7) ? world.between(2, 10) : 0; i > 0; i--) {
-            actions.add(() -> await(operator.issue(world.pick(commands), focus)));
+        for (long i = world.chance(swarm.theme().commandShare) ? world.between(2, 10) : 0; i > 0; i--) {
+            actions.add(() -> await(operator.issue(swarm.pickCommand(world), focus)));
+        }
+        if (world.chance(0.3)) { // it is cheap, and replaces all state of the placement driver
+            actions.add(() -> await(injector.inject(Fault.PD_FAILOVER, focus.pickStore(), focus, 20 * MILLISECOND)));
         }
         Collections.shuffle(actions, world.random());
-        if (world.chance(0.6)) {
-            actions.add(world.random().nextInt(actions.size() / 2 + 1), () -> startOutage(world.pick(outages)));
+        if (world.chance(0.7)) {
+            actions.add(world.random().nextInt(actions.size() / 2 + 1), () -> startOutage(world.pick(swarm.outages())));
         }
         actions.addFirst(this::wakeClients);
         return actions;
@@ -122,12 +123,12 @@ final class Episode {
         await(injector.inject(fault, focus.pickStore(), focus, nanos));
     }
 
-    /** Usually waits until the other stores have noticed the outage. */
+    /** Usually waits for an election, and sometimes for the timeouts of requests. */
     private void startOutage(Fault fault) {
         hasOutage = true;
         focus.stores().forEach(store -> injector.inject(fault, store, focus, 2 * MAX_NANOS));
         if (world.chance(0.7)) {
-            world.runWhile(world.random().nextLong(SECOND, 2 * SECOND), mayContinue);
+            world.runWhile(world.random().nextLong(SECOND, (world.chance(0.25) ? 10 : 2) * SECOND), mayContinue);
         }
     }
 

@@ -6,7 +6,6 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import com.google.common.collect.Sets;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
-import io.flaredb.it.simulation.fault.SimulatedOperator.Command;
 import io.flaredb.it.simulation.world.Cause;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.Step;
@@ -23,13 +22,8 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Disturbs a cluster in episodes. An episode starts at one step, state transition or fail point,
- * holds that step and some others, and meanwhile aims a series of faults and commands at the store
- * and the region that wait.
- *
- * <p>Each seed enables a few kinds of faults and commands, and each episode uses a few of those
- * (Groce et al., "Swarm Testing", 2012). A deep schedule repeats the same kinds, and some states
- * need a kind to be absent.
+ * Disturbs a cluster in {@link Episode}s. Each starts at one step or fail point, and aims at the
+ * store and the region that wait for it.
  */
 public final class Nemesis {
     /** No lock is held at these points. */
@@ -46,25 +40,21 @@ public final class Nemesis {
     private final FaultInjector injector;
     private final SimulatedOperator operator;
     private final LivenessChecker liveness;
-    private final List<Fault> faults;
-    private final List<Fault> outages;
-    private final List<List<Command>> commandGroups;
+    private final Swarm swarm;
     private final Set<Step.Kind> stepKinds = new LinkedHashSet<>();
     private final Map<FailPoint, Long> hitsUntilCrash = new EnumMap<>(FailPoint.class);
     private @Nullable Episode triggered;
     private boolean crashesAtFailPoints;
 
     /** Creates a nemesis that splits the regions at and inside some prefixes. */
-    public Nemesis(SimulatedCluster cluster, List<String> prefixes) {
+    public Nemesis(SimulatedCluster cluster, Theme theme, List<String> prefixes) {
         this.cluster = cluster;
         this.world = cluster.world;
         this.trigger = new Trigger(world);
         this.injector = new FaultInjector(cluster, () -> world.pick(List.copyOf(stepKinds)));
         this.operator = new SimulatedOperator(cluster, prefixes);
         this.liveness = new LivenessChecker(cluster);
-        this.faults = world.pickAbout(0.4, List.of(Fault.values()));
-        this.outages = world.pickAbout(0.4, Fault.OUTAGES);
-        this.commandGroups = world.pickAbout(0.55, SimulatedOperator.GROUPS);
+        this.swarm = Swarm.choose(world, theme);
         if (world.chance(0.5)) {
             for (FailPoint point : world.pickAbout(0.15, List.of(FailPoint.values()))) {
                 hitsUntilCrash.put(point, world.between(1, isInEveryWrite(point) ? 2_000 : 20));
@@ -81,7 +71,7 @@ public final class Nemesis {
     public void run(BooleanSupplier condition) {
         world.trace(
                 "faults",
-                "enabled: %s, %s, crashes at %s".formatted(faults, commandGroups, hitsUntilCrash));
+                swarm + ", crashes at " + hitsUntilCrash);
         double stallProbability = world.chance(0.5) ? world.between(1, 100) / 20_000.0 : 0;
         double lossProbability = world.chance(0.5) ? world.between(1, 100) / 2_000.0 : 0;
         operator.start();
@@ -89,8 +79,8 @@ public final class Nemesis {
             setNoise(stallProbability, lossProbability, true);
             Episode episode = awaitTrigger();
             if (episode != null) {
-                run(episode, () -> true);
-                if (world.chance(0.6)) {
+                episode.run(swarm.narrow(world), () -> true);
+                if (world.chance(swarm.theme().commandShare)) {
                     setNoise(0, 0, false);
                     checkLiveness(episode.focus());
                 }
@@ -115,20 +105,13 @@ public final class Nemesis {
         triggered = null;
         trigger.setArmed(true);
         while (trigger.isArmed() && world.violation() == null) {
-            if (world.chance(0.5)) {
-                world.wakeClients();
-            } else {
-                operator.issue(world.pick(world.pick(commandGroups)), Focus.none(cluster));
+            world.wakeClients();
+            if (world.chance(0.7 * swarm.theme().commandShare)) {
+                operator.issue(swarm.pickCommand(world), Focus.none(cluster));
             }
             world.runWhile(world.between(10 * MILLISECOND, SECOND / 2), trigger::isArmed);
         }
         return triggered;
-    }
-
-    private void run(Episode episode, BooleanSupplier condition) {
-        List<Command> commands =
-                world.pickAbout(0.7, commandGroups).stream().flatMap(List::stream).toList();
-        episode.run(faults, outages, commands, condition);
     }
 
     private void checkLiveness(Focus focus) {
@@ -211,6 +194,6 @@ public final class Nemesis {
                                                 .noneMatch(each ->
                                                         each.state().name().equals("DESTROYING")));
         world.reached("fault PREEMPTION");
-        run(newEpisode(store, point, null), mayWait);
+        newEpisode(store, point, null).run(swarm.narrow(world), mayWait);
     }
 }

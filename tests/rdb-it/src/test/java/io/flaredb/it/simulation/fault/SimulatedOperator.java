@@ -34,28 +34,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Issues administrative commands, which race with each other and with the schedulers. */
 final class SimulatedOperator {
-    enum Command {
-        SPLIT,
-        MERGE,
-        ADD_PEER,
-        REMOVE_PEER,
-        /** Moves the regions of a range to a random set of stores, in as many steps as needed. */
-        RELOCATE,
-        TRANSFER_LEADER,
-        TOGGLE_DECOMMISSION,
-        TOGGLE_PROTECTION
-    }
-
-    /** A seed enables commands in these groups, because one alone would soon have no target. */
-    static final List<List<Command>> GROUPS =
-            List.of(
-                    List.of(Command.SPLIT, Command.MERGE),
-                    List.of(Command.ADD_PEER, Command.REMOVE_PEER, Command.RELOCATE),
-                    List.of(Command.RELOCATE),
-                    List.of(Command.TRANSFER_LEADER),
-                    List.of(Command.TOGGLE_DECOMMISSION),
-                    List.of(Command.TOGGLE_PROTECTION, Command.SPLIT, Command.MERGE));
-
     private static final int MAX_FAILURES = 12;
     private static final long RETRY_NANOS = 300 * MILLISECOND;
     private static final CompletableFuture<?> DONE = CompletableFuture.completedFuture(null);
@@ -73,12 +51,12 @@ final class SimulatedOperator {
         this.cluster = cluster;
         this.world = cluster.world;
         this.splitKeys =
-                world.pickAbout(0.2, prefixes).stream()
+                world.pickAbout(0.15, prefixes).stream()
                         .flatMap(prefix -> Stream.of(prefix, prefix + "/m"))
                         .map(Bytes::utf8)
                         .toList();
         this.paused =
-                world.chance(0.5)
+                world.chance(0.6)
                         ? List.of(SchedulerKind.values())
                         : Stream.of(SchedulerKind.values())
                                 .filter(unused -> world.chance(0.2))
@@ -111,6 +89,7 @@ final class SimulatedOperator {
 
     /** Issues a command if it has a target. The result completes when the command ends. */
     CompletableFuture<?> issue(Command command, Focus focus) {
+        checkProtectedPrefixes();
         long store = focus.pickStore().id();
         return switch (command) {
             case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
@@ -352,7 +331,6 @@ final class SimulatedOperator {
     private CompletableFuture<?> toggleProtection() {
         ByteString prefix = ByteString.copyFrom(world.pick(splitKeys).unsafeArray(), 0, 1);
         var request = SetRegionSettingRequest.newBuilder();
-        checkProtectedPrefixes();
         return protectedPrefixes().contains(prefix)
                 ? onPd(
                         "unprotect prefix " + prefix.toStringUtf8(),
