@@ -32,6 +32,7 @@ abstract class SimulatedWorkload {
     private final SimulatedProcess process;
     private final SimulatedCluster cluster;
     private final Set<String> usedKeys = new TreeSet<>();
+    private final double stallingShare;
     private int active;
     private boolean stopped;
 
@@ -39,6 +40,7 @@ abstract class SimulatedWorkload {
         this.cluster = cluster;
         this.world = cluster.world;
         this.process = new SimulatedProcess(world, name);
+        this.stallingShare = world.pick(List.of(0.0, 0.5, 0.9));
     }
 
     abstract CompletableFuture<?> runOperation(SimulatedClient client);
@@ -121,7 +123,13 @@ abstract class SimulatedWorkload {
 
     final <Q, R> CompletableFuture<R> send(
             SimulatedClient client, KvMethod<Q, R> method, Q request, String key) {
-        return client.execute(
+        SimulatedClient sender = client;
+        // A retry, or the next request of the session, would fence a delayed attempt.
+        if (method.kind() == KvMethod.Kind.WRITE && world.chance(stallingShare)) {
+            sender = new SimulatedClient(cluster, process);
+            sender.setStallAfterTimeout(world.between(4 * SECOND, 20 * SECOND));
+        }
+        return sender.execute(
                 method,
                 request,
                 Bytes.utf8(key),

@@ -9,6 +9,5 @@ enum Command {
     /** Moves the regions of a range to other stores, in as many steps as needed. */
     RELOCATE,
     TRANSFER_LEADER,
-    TOGGLE_DECOMMISSION,
-    TOGGLE_PROTECTION
+    TOGGLE_DECOMMISSION
 }

@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * A series of faults and commands at one focus, while the stores of that focus hold some of their
  * steps.
  *
- * <p>Most episodes restore the region's range, stores and leader before the last steps resume. A
+ * <p>Many episodes restore the region's range, stores and leader before the last steps resume. A
  * resumed step then passes every check of these, although the state behind them has been replaced
  * (the ABA problem).
  */
@@ -87,7 +87,7 @@ final class Episode {
         }
         injector.endAll();
         held.releaseSome();
-        if (world.chance(0.6)) {
+        if (world.chance(swarm.theme().restoreShare)) {
             restore();
         }
         world.trace("faults", "episode ends");
@@ -99,7 +99,7 @@ final class Episode {
         for (long i = world.chance(0.5) ? world.between(1, 10) : 0; i > 0; i--) {
             actions.add(() -> inject(world.pick(swarm.faults())));
         }
-        for (long i = world.chance(swarm.theme().commandShare) ? world.between(2, 10) : 0; i > 0; i--) {
+        for (long i = world.chance(swarm.theme().commandShare) ? world.between(1, 9) : 0; i > 0; i--) {
             actions.add(() -> await(operator.issue(swarm.pickCommand(world), focus)));
         }
         if (world.chance(0.3)) { // it is cheap, and replaces all state of the placement driver
@@ -115,7 +115,7 @@ final class Episode {
 
     private void wakeClients() {
         world.wakeClients();
-        world.runWhile(world.between(MILLISECOND / 2, 20 * MILLISECOND), mayContinue);
+        world.runWhile(world.between(MILLISECOND, 50 * MILLISECOND), mayContinue);
     }
 
     private void inject(Fault fault) {

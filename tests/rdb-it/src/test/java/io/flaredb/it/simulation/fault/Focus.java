@@ -19,13 +19,14 @@ import org.jspecify.annotations.Nullable;
  * several events on one replica, which independent choices would rarely produce.
  *
  * @param range the keys of the region at the start of the episode
+ * @param members the stores that had a replica of the region then
  */
-record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable RegionId region, KeyRange range) {
+record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable RegionId region, KeyRange range, List<SimulatedStore> members) {
     private static final double HIT_PROBABILITY = 0.8;
 
     /** Returns a focus on no particular store or region. */
     static Focus none(SimulatedCluster cluster) {
-        return new Focus(cluster, cluster.stores, null, KeyRange.ALL);
+        return new Focus(cluster, cluster.stores, null, KeyRange.ALL, List.of());
     }
 
     /**
@@ -57,7 +58,7 @@ record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable Re
                         .max(Comparator.comparing(RegionPeer::epochVersion))
                         .map(RegionPeer::range)
                         .orElse(KeyRange.ALL);
-        return new Focus(cluster, Stream.of(first, second).distinct().toList(), region, range);
+        return new Focus(cluster, Stream.of(first, second).distinct().toList(), region, range, members);
     }
 
     Optional<RegionPeer> leader() {

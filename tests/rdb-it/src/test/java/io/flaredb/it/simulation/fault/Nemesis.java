@@ -85,7 +85,6 @@ public final class Nemesis {
                     checkLiveness(episode.focus());
                 }
             }
-            operator.checkProtectedPrefixes();
         }
         setNoise(0, 0, false);
         world.trace("faults", "stopped");

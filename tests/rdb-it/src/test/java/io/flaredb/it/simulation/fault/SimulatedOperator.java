@@ -40,6 +40,7 @@ final class SimulatedOperator {
 
     private final SimulatedCluster cluster;
     private final World world;
+    private final PrefixProtection protection;
     private final List<Bytes> splitKeys;
     private final List<SchedulerKind> paused;
     private final int maxRegions;
@@ -50,6 +51,7 @@ final class SimulatedOperator {
     SimulatedOperator(SimulatedCluster cluster, List<String> prefixes) {
         this.cluster = cluster;
         this.world = cluster.world;
+        this.protection = new PrefixProtection(cluster);
         this.splitKeys =
                 world.pickAbout(0.15, prefixes).stream()
                         .flatMap(prefix -> Stream.of(prefix, prefix + "/m"))
@@ -89,7 +91,6 @@ final class SimulatedOperator {
 
     /** Issues a command if it has a target. The result completes when the command ends. */
     CompletableFuture<?> issue(Command command, Focus focus) {
-        checkProtectedPrefixes();
         long store = focus.pickStore().id();
         return switch (command) {
             case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
@@ -104,7 +105,6 @@ final class SimulatedOperator {
                             each -> hasPeerOn(each, store),
                             leader -> transferLeader(leader, store));
             case TOGGLE_DECOMMISSION -> toggleDecommission(store);
-            case TOGGLE_PROTECTION -> toggleProtection();
         };
     }
 
@@ -139,6 +139,7 @@ final class SimulatedOperator {
     }
 
     private CompletableFuture<?> split(RegionPeer leader, Bytes key) {
+        protection.raceWithSplitAt(key);
         trace("split region " + leader.id() + " at " + key);
         return nodeOf(leader).rangeChanges().split(leader, key, world.chance(0.8));
     }
@@ -187,12 +188,12 @@ final class SimulatedOperator {
         List<Long> current = Layout.storesOf(leader);
         List<Long> stores = new ArrayList<>(current);
         Collections.shuffle(stores, world.random());
-        int size = world.chance(0.7) ? current.size() : world.random().nextInt(1, 6);
-        int kept = world.pick(List.of(0, current.size() / 2, current.size() - 1));
+        int size = world.chance(0.7) ? cluster.pd.state().config().getReplicas() : world.random().nextInt(1, 6);
+        int kept = world.pick(List.of(0, 0, current.size() / 2, current.size() - 1, current.size() - 1));
         stores.subList(Math.min(kept, size), stores.size()).clear();
 
-        // The stores of the focus may not respond.
-        List<SimulatedStore> avoided = world.chance(0.8) ? focus.stores() : List.of();
+        // The stores of the focus may not respond, and earlier members would undo a relocation.
+        List<SimulatedStore> avoided = world.pick(List.of(focus.members(), focus.members(), focus.stores(), List.of()));
         List<SimulatedStore> candidates = new ArrayList<>(cluster.stores);
         Collections.shuffle(candidates, world.random());
         candidates.stream()
@@ -326,37 +327,6 @@ final class SimulatedOperator {
         return store != null && store.isActive()
                 ? onPd("decommission store " + id, pd -> pd.scheduling().decommission(id))
                 : onPd("reactivate store " + id, pd -> pd.scheduling().cancelDecommission(id));
-    }
-
-    private CompletableFuture<?> toggleProtection() {
-        ByteString prefix = ByteString.copyFrom(world.pick(splitKeys).unsafeArray(), 0, 1);
-        var request = SetRegionSettingRequest.newBuilder();
-        return protectedPrefixes().contains(prefix)
-                ? onPd(
-                        "unprotect prefix " + prefix.toStringUtf8(),
-                        pd -> pd.setRegionSetting(request.setUnprotectPrefix(prefix).build()))
-                : onPd(
-                        "protect prefix " + prefix.toStringUtf8(),
-                        pd -> pd.setRegionSetting(request.setProtectPrefix(prefix).build()));
-    }
-
-    private List<ByteString> protectedPrefixes() {
-        return cluster.pd.state().config().getRegionSettings().getProtectedPrefixesList();
-    }
-
-    /** A replica that is older than the placement driver's route may still have an old boundary. */
-    void checkProtectedPrefixes() {
-        for (RegionPeer replica : cluster.replicas()) {
-            ByteString start = replica.descriptor().getStartKey();
-            RegionRoute route = cluster.pd.state().regionOf(replica.range().startInclusive());
-            if (cluster.pd.process().isAlive()
-                    && start.size() > 1
-                    && protectedPrefixes().contains(start.substring(0, 1))
-                    && route != null
-                    && replica.epochVersion() >= route.getRegion().getEpoch().getVersion()) {
-                world.fail("region " + replica.id() + " starts inside a protected prefix");
-            }
-        }
     }
 
     private CompletableFuture<?> onPd(String description, Consumer<PlacementDriver> command) {

@@ -6,7 +6,6 @@ import static io.flaredb.it.simulation.fault.Command.RELOCATE;
 import static io.flaredb.it.simulation.fault.Command.REMOVE_PEER;
 import static io.flaredb.it.simulation.fault.Command.SPLIT;
 import static io.flaredb.it.simulation.fault.Command.TOGGLE_DECOMMISSION;
-import static io.flaredb.it.simulation.fault.Command.TOGGLE_PROTECTION;
 import static io.flaredb.it.simulation.fault.Command.TRANSFER_LEADER;
 
 import io.flaredb.it.simulation.world.World;
@@ -20,12 +19,12 @@ import java.util.List;
  */
 public enum Theme {
     /** Many clients on a small cluster whose layout seldom changes. */
-    REQUESTS(1, 0.3),
+    REQUESTS(1, 0.3, 0.8),
     /** Splits and merges. */
-    RANGES(0.55, 0.9),
+    RANGES(0.55, 0.9, 0.7),
     /** Configuration changes in a large cluster. */
-    MEMBERSHIP(0.15, 0.95),
-    EVERYTHING(0.8, 0.7);
+    MEMBERSHIP(0.15, 0.95, 0.25),
+    EVERYTHING(0.8, 0.7, 0.5);
 
     private static final List<List<Command>> GROUPS =
             List.of(
@@ -40,7 +39,11 @@ public enum Theme {
     /** The share of the episodes that have commands. */
     final double commandShare;
 
-    Theme(double busyShare, double commandShare) {
+    /** The share of the episodes that restore the layout of their regions. */
+    final double restoreShare;
+
+    Theme(double busyShare, double commandShare, double restoreShare) {
+        this.restoreShare = restoreShare;
         this.busyShare = busyShare;
         this.commandShare = commandShare;
     }
@@ -60,7 +63,7 @@ public enum Theme {
                 switch (this) {
                     case REQUESTS -> List.of(3, 3, 3, 4);
                     case RANGES -> List.of(3, 3, 4);
-                    case MEMBERSHIP -> List.of(4, 5, 7, 8);
+                    case MEMBERSHIP -> List.of(4, 6, 7, 8);
                     case EVERYTHING -> List.of(3, 4, 5, 6);
                 });
     }
@@ -72,7 +75,7 @@ public enum Theme {
             case REQUESTS, EVERYTHING -> {}
             case RANGES -> {
                 groups.add(List.of(SPLIT, SPLIT, MERGE));
-                groups.add(world.chance(0.5) ? List.of(TOGGLE_PROTECTION, SPLIT) : List.of(RELOCATE, REMOVE_PEER));
+                groups.add(world.chance(0.7) ? List.of(RELOCATE) : List.of(ADD_PEER, REMOVE_PEER));
             }
             case MEMBERSHIP -> groups.add(List.of(RELOCATE, RELOCATE));
         }
