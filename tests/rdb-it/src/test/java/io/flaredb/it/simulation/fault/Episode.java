@@ -37,7 +37,6 @@ final class Episode {
     private final HeldSteps held;
     private final long endNanos;
     private final long maxWaitNanos;
-    private boolean hasOutage;
     private BooleanSupplier mayContinue = () -> true;
 
     /** Starts to hold steps, including those of the kind that is about to run, if there is one. */
@@ -78,12 +77,8 @@ final class Episode {
         }
         operator.abandonLayout();
         mayContinue = condition;
-        if (hasOutage && world.chance(0.6)) {
-            cluster.latestLeaders().stream()
-                    .map(RegionPeer::id)
-                    .distinct()
-                    .forEach(region -> injector.compactWithout(focus.stores(), region));
-            world.runWhile(SECOND / 8, mayContinue);
+        if (world.chance(0.4)) {
+            requireSnapshots();
         }
         injector.endAll();
         held.releaseSome();
@@ -125,11 +120,22 @@ final class Episode {
 
     /** Usually waits for an election, and sometimes for the timeouts of requests. */
     private void startOutage(Fault fault) {
-        hasOutage = true;
         focus.stores().forEach(store -> injector.inject(fault, store, focus, 2 * MAX_NANOS));
         if (world.chance(0.7)) {
             world.runWhile(world.random().nextLong(SECOND, (world.chance(0.25) ? 10 : 2) * SECOND), mayContinue);
         }
+    }
+
+    /** Makes the stores of the focus catch up through snapshots instead of the log. */
+    private void requireSnapshots() {
+        CompletableFuture<?> compacted =
+                CompletableFuture.allOf(
+                        focus.stores().stream()
+                                .flatMap(store -> store.replicas().stream())
+                                .filter(replica -> initial.stream().anyMatch(each -> each.range().equals(replica.range())))
+                                .map(replica -> injector.inject(Fault.MISSED_ENTRIES, replica, focus, SECOND))
+                                .toArray(CompletableFuture<?>[]::new));
+        world.runWhile(SECOND, () -> !compacted.isDone() && mayContinue.getAsBoolean());
     }
 
     private void restore() {
@@ -156,7 +162,7 @@ final class Episode {
             return;
         }
         world.runWhile(
-                world.random().nextLong(SECOND, 8 * SECOND),
+                10 * SECOND,
                 () -> !action.isDone() && mayContinue.getAsBoolean());
         if (world.chance(0.5)) {
             world.runWhile(world.between(MILLISECOND, maxWaitNanos), mayContinue);

@@ -10,7 +10,7 @@ import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.RegionId;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -23,8 +23,7 @@ final class FaultInjector {
     /** A restart costs as much real time as a few seconds of simulation. */
     private static final long NANOS_PER_CRASH = 4 * SECOND;
 
-    /** An election may take one, and a compaction keeps the entries since the previous one. */
-    private static final int COMPACTION_ROUNDS = 4;
+    private static final int MAX_COMPACTION_ROUNDS = 12;
 
     /** Its cutoff matches no session. */
     private static final RaftCommand NO_OP = new RaftCommand.ExpireSessions(0);
@@ -49,11 +48,16 @@ final class FaultInjector {
      * ends.
      */
     CompletableFuture<?> inject(Fault fault, SimulatedStore store, Focus focus, long nanos) {
+        return focus.pickReplica(store.replicas())
+                .<CompletableFuture<?>>map(replica -> inject(fault, replica, focus, nanos))
+                .orElse(CompletableFuture.completedFuture(false));
+    }
+
+    CompletableFuture<?> inject(Fault fault, RegionPeer replica, Focus focus, long nanos) {
         CompletableFuture<Boolean> ended = new CompletableFuture<>();
-        RegionPeer replica = focus.pickReplica(store.replicas()).orElse(null);
-        SimulatedGroup<?> group =
-                replica == null ? null : SimulatedCluster.groupOf(replica).orElse(null);
-        if (replica == null || group == null || !reserveCrashes(fault)) {
+        SimulatedStore store = cluster.storeOf(replica);
+        SimulatedGroup<?> group = SimulatedCluster.groupOf(replica).orElse(null);
+        if (group == null || !reserveCrashes(fault)) {
             return CompletableFuture.completedFuture(false);
         }
         world.reached("fault " + fault);
@@ -97,8 +101,8 @@ final class FaultInjector {
             }
             case DISCONNECTED_REPLICA -> disconnect(group, nanos, ended);
             case MISSED_ENTRIES -> {
-                disconnect(group, 10 * SECOND, ended);
-                compactWithout(List.of(store), replica.id()).thenRun(() -> ended.complete(true));
+                disconnect(group, nanos, ended);
+                compactWithout(replica, MAX_COMPACTION_ROUNDS, ended);
             }
             case STALLED_LOG -> {
                 group.acceptEntriesThrough(group.lastEntry().getIndex() + world.between(1, 8) - 1);
@@ -165,24 +169,22 @@ final class FaultInjector {
         ended.thenRun(() -> group.disconnect(0));
     }
 
-    /** Makes the other replicas of a region elect a leader, and drop the entries that some miss. */
-    CompletableFuture<?> compactWithout(List<SimulatedStore> absent, RegionId region) {
-        CompletableFuture<Boolean> done = new CompletableFuture<>();
-        compactWithout(absent, region, COMPACTION_ROUNDS, done);
-        return done;
-    }
-
-    private void compactWithout(
-            List<SimulatedStore> absent, RegionId region, int rounds, CompletableFuture<Boolean> done) {
+    /** Makes the other replicas elect a leader, and drop the next entry that one replica needs. */
+    private void compactWithout(RegionPeer absent, int rounds, CompletableFuture<Boolean> ended) {
         List<RegionPeer> others =
                 cluster.replicas().stream()
-                        .filter(each -> each.id().equals(region) && !absent.contains(cluster.storeOf(each)))
+                        .filter(each -> each.id().equals(absent.id()) && each != absent)
                         .toList();
-        if (rounds == 0 || others.isEmpty()) {
-            done.complete(true);
+        RegionPeer leader = others.stream().filter(RegionPeer::isLeader).findFirst().orElse(null);
+        if (ended.isDone()
+                || rounds == 0
+                || others.isEmpty()
+                || !cluster.replicas().contains(absent)
+                || (leader != null && logOf(leader).firstIndex() > logOf(absent).lastIndex() + 1)) {
+            ended.complete(true);
             return;
         }
-        RegionPeer next = others.stream().filter(RegionPeer::isLeader).findFirst().orElseGet(() -> world.pick(others));
+        RegionPeer next = leader != null ? leader : world.pick(others);
         cluster.storeOf(next)
                 .process()
                 .execute(() -> {
@@ -192,6 +194,10 @@ final class FaultInjector {
                         SimulatedCluster.groupOf(next).ifPresent(SimulatedGroup::forceElection);
                     }
                 });
-        world.after(SECOND / 40, () -> compactWithout(absent, region, rounds - 1, done));
+        world.after(SECOND / 25, () -> compactWithout(absent, rounds - 1, ended));
+    }
+
+    private RaftLog logOf(RegionPeer replica) {
+        return cluster.storeOf(replica).node().engine().replicas().log(replica.id());
     }
 }

@@ -173,7 +173,7 @@ public final class Nemesis {
             world.reached("crash at " + point);
             store.process().trace("reaches " + point);
             store.crash(world.between(10 * MILLISECOND, 5 * SECOND));
-        } else if (PREEMPTIBLE.contains(point) && store.isUp() && trigger.fires(point)) {
+        } else if (PREEMPTIBLE.contains(point) && store.isUp() && world.chance(0.4) && trigger.fires(point)) {
             preempt(store, point);
         }
     }

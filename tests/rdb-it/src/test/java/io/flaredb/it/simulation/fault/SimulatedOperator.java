@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Issues administrative commands, which race with each other and with the schedulers. */
 final class SimulatedOperator {
-    private static final int MAX_FAILURES = 12;
+    private static final int MAX_FAILURES = 24;
     private static final long RETRY_NANOS = 300 * MILLISECOND;
     private static final CompletableFuture<?> DONE = CompletableFuture.completedFuture(null);
 
@@ -53,17 +53,17 @@ final class SimulatedOperator {
         this.world = cluster.world;
         this.protection = new PrefixProtection(cluster);
         this.splitKeys =
-                world.pickAbout(0.15, prefixes).stream()
+                world.pickAbout(0.3, prefixes).stream()
                         .flatMap(prefix -> Stream.of(prefix, prefix + "/m"))
                         .map(Bytes::utf8)
                         .toList();
         this.paused =
-                world.chance(0.6)
+                world.chance(0.7)
                         ? List.of(SchedulerKind.values())
                         : Stream.of(SchedulerKind.values())
                                 .filter(unused -> world.chance(0.2))
                                 .toList();
-        this.maxRegions = (int) world.between(3, 7);
+        this.maxRegions = (int) world.between(4, 8);
         this.minPeers = world.random().nextInt(1, 4);
         this.maxPeers = world.random().nextInt(4, 7);
     }
@@ -93,7 +93,7 @@ final class SimulatedOperator {
     CompletableFuture<?> issue(Command command, Focus focus) {
         long store = focus.pickStore().id();
         return switch (command) {
-            case SPLIT -> onLeader(focus, each -> !keysIn(each).isEmpty(), this::split);
+            case SPLIT -> onLeader(focus, unused -> true, this::splitOrMerge);
             case MERGE ->
                     onLeader(focus, each -> rightNeighborOf(each) != null, this::mergeAnywhere);
             case ADD_PEER -> addPeer(focus);
@@ -133,9 +133,13 @@ final class SimulatedOperator {
         return leader.range().contains(key) && !key.equals(leader.range().startInclusive());
     }
 
-    private CompletableFuture<?> split(RegionPeer leader) {
-        boolean hasRoom = cluster.latestLeaders().size() < maxRegions || rightNeighborOf(leader) == null;
-        return hasRoom ? split(leader, world.pick(keysIn(leader))) : mergeAnywhere(leader);
+    /** Merges instead if there are enough regions, so that the next split has a target. */
+    private CompletableFuture<?> splitOrMerge(RegionPeer leader) {
+        List<Bytes> keys = keysIn(leader);
+        if (rightNeighborOf(leader) != null && (keys.isEmpty() || cluster.latestLeaders().size() >= maxRegions)) {
+            return mergeAnywhere(leader);
+        }
+        return keys.isEmpty() ? DONE : split(leader, world.pick(keys));
     }
 
     private CompletableFuture<?> split(RegionPeer leader, Bytes key) {
@@ -188,7 +192,7 @@ final class SimulatedOperator {
         List<Long> current = Layout.storesOf(leader);
         List<Long> stores = new ArrayList<>(current);
         Collections.shuffle(stores, world.random());
-        int size = world.chance(0.7) ? cluster.pd.state().config().getReplicas() : world.random().nextInt(1, 6);
+        int size = world.chance(0.8) ? cluster.pd.state().config().getReplicas() : world.random().nextInt(1, 6);
         int kept = world.pick(List.of(0, 0, current.size() / 2, current.size() - 1, current.size() - 1));
         stores.subList(Math.min(kept, size), stores.size()).clear();
 
