@@ -28,6 +28,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 abstract class SimulatedWorkload {
     static final List<String> LETTERS = List.of("a", "b", "c", "d", "e", "f", "g", "h");
 
+    private static final int MAX_ACTIVE = 30;
+
     final World world;
     private final SimulatedProcess process;
     private final SimulatedCluster cluster;
@@ -62,22 +64,25 @@ abstract class SimulatedWorkload {
         }
     }
 
+    /**
+     * Runs an operation, and the next one after a think time. A wake-up ends that time, and also
+     * the wait for an operation that an earlier fault has delayed.
+     */
     private void repeat(SimulatedClient client) {
-        if (!stopped) {
-            track(runOperation(client)).thenRun(() -> think(() -> repeat(client)));
+        if (stopped) {
+            return;
         }
-    }
-
-    private void think(Runnable next) {
-        AtomicBoolean isDue = new AtomicBoolean(true);
-        Runnable once =
-                () -> {
-                    if (isDue.getAndSet(false)) {
-                        next.run();
-                    }
-                };
-        process.after(world.between(MILLISECOND / 2, 4 * SECOND), once);
-        world.onWake(() -> process.execute(once));
+        CompletableFuture<Boolean> next = new CompletableFuture<>();
+        next.thenRun(() -> process.execute(() -> repeat(client)));
+        Runnable start = () -> next.complete(true);
+        track(runOperation(client))
+                .thenRun(() -> {
+                    process.after(world.between(MILLISECOND / 2, 8 * SECOND), start);
+                    world.onWake(start);
+                });
+        if (active < MAX_ACTIVE) {
+            process.after(SECOND, () -> world.onWake(start));
+        }
     }
 
     private CompletableFuture<?> track(CompletableFuture<?> operation) {

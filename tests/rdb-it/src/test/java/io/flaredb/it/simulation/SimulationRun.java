@@ -68,7 +68,7 @@ final class SimulationRun {
         try (var cluster =
                 new SimulatedCluster(
                         world, stores, new InitialRegions(replicas, splitKeys), bytesPerKey, RaftSettings.random(world))) {
-            cluster.setRouteEvictionProbability(world.limit(30, 90, 10) / 100.0);
+            cluster.setRouteEvictionProbability(world.pick(List.of(0.02, 0.5, 0.9)));
             Nemesis nemesis = new Nemesis(cluster, theme, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {

@@ -88,7 +88,7 @@ public final class SimulatedCluster implements AutoCloseable {
         onTransition = onTransition.andThen(observer);
     }
 
-    /** Sets how often a client, or a store's own client, has lost its routes when it needs one. */
+    /** Sets how often a store has lost its routes when it needs one. Clients lose them less often. */
     public void setRouteEvictionProbability(double value) {
         routeEvictionProbability = value;
     }

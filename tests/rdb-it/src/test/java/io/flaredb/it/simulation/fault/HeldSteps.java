@@ -60,10 +60,11 @@ final class HeldSteps {
     }
 
     private Stage chooseStage(Step.Kind kind) {
-        if (!world.chance(shares.getOrDefault(kind.type(), 0.0))) {
+        // A held call between replicas would keep the restore from ending, as faults already do.
+        if (kind.name().equals("raft") || !world.chance(shares.getOrDefault(kind.type(), 0.0))) {
             return Stage.NOT_HELD;
         }
-        return world.chance(0.5) ? Stage.FIRST : Stage.LAST;
+        return world.chance(0.35) ? Stage.FIRST : Stage.LAST;
     }
 
     void releaseSome() {

@@ -113,6 +113,7 @@ public final class SimulatedHost implements RaftHost {
         SimulatedHost target = shared.hosts().getOrDefault(to.storeId(), this);
         return shared.network()
                 .call(
+                        "raft",
                         process,
                         target.process,
                         2 * World.SECOND,
