@@ -260,7 +260,14 @@ public final class SimulatedClient implements ClusterClient {
     @Override
     public <Q, R> CompletableFuture<R> sendByKey(
             KvMethod<Q, R> method, Q request, Deadline deadline) {
-        return execute(method, request, keyOf(request), deadline.timeoutNanos());
+        if (process.isAlive()) { // the last task of a crashed store continues without an effect
+            cluster.decisions.onRequest(request);
+        }
+        return execute(method, request, keyOf(request), deadline.timeoutNanos())
+                .thenApply(response -> {
+                    cluster.decisions.onResponse(request, response);
+                    return response;
+                });
     }
 
     private static Bytes keyOf(Object request) {

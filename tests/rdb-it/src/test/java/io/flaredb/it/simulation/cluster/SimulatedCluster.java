@@ -35,6 +35,7 @@ public final class SimulatedCluster implements AutoCloseable {
     final SimulatedHost.Shared raft;
     final InitialRegions initialRegions;
     final long bytesPerKey;
+    final DecisionChecker decisions;
     final WatchLimits watchLimits;
     double routeEvictionProbability;
     long transitions;
@@ -55,6 +56,7 @@ public final class SimulatedCluster implements AutoCloseable {
         this.world = world;
         this.bytesPerKey = bytesPerKey;
         this.watchLimits = chooseWatchLimits(world);
+        this.decisions = new DecisionChecker(world);
         this.network = new SimulatedNetwork(world);
         world.trace("raft", settings.toString());
         this.pd = new SimulatedPd(world);
