@@ -8,7 +8,7 @@
 #
 # Exit status:
 #   0  no violation
-#   1  a violation, or a run of several seeds that never reached a required state
+#   1  a violation, or a run of 200 seeds or more that never reached a required state
 #   2  invalid arguments
 #   3  the build failed
 set -euo pipefail

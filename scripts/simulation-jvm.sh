@@ -34,8 +34,10 @@ build_simulation() {
 
 # Replaces the current shell with the program Simulate. $1 is the class path, and its arguments follow.
 exec_simulation() {
-    # Half of the time is spent in RocksDB, so the C2 compiler would cost more than it saves.
-    exec "$java_home/bin/java" -Xms512m -Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=1 \
+    # The C2 compiler pays off only after about a minute.
+    local level=4
+    [ "$2" != replay ] || level=1
+    exec "$java_home/bin/java" -Xms512m -Xmx1g -XX:+UseSerialGC -XX:TieredStopAtLevel=$level \
         --enable-native-access=ALL-UNNAMED -Dsun.misc.unsafe.memory.access=allow \
         -cp "$1" io.flaredb.it.simulation.Simulate "${@:2}"
 }

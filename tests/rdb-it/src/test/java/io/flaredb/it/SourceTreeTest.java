@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
@@ -125,23 +126,30 @@ class SourceTreeTest {
         }
     }
 
+    /** Otherwise only the nightly workflow would notice an outdated patch. */
+    @Test
+    void everyMutationOfTheSimulationApplies() {
+        trackedFiles().stream()
+                .filter(file -> file.startsWith("tests/rdb-it/mutations/"))
+                .forEach(patch -> git("apply", "--check", patch));
+    }
+
     /** Returns the files in Git, or an empty list if this is a source archive. */
     static List<String> trackedFiles() {
         if (!Files.exists(ROOT.resolve(".git"))) {
             return List.of();
         }
+        return git("ls-files").lines().toList();
+    }
+
+    private static String git(String... arguments) {
         // In a container, another user may own the checkout.
-        ProcessResult git =
-                FlareProcess.start(
-                                List.of(
-                                        Prerequisites.program("git"),
-                                        "-c",
-                                        "safe.directory=*",
-                                        "ls-files"),
-                                Map.of())
-                        .awaitExit();
-        assertThat(git.exitCode()).as(git.stderr()).isZero();
-        return git.stdout().lines().toList();
+        List<String> command =
+                new ArrayList<>(List.of(Prerequisites.program("git"), "-c", "safe.directory=*"));
+        command.addAll(List.of(arguments));
+        ProcessResult git = FlareProcess.start(command, Map.of()).awaitExit();
+        assertThat(git.exitCode()).as("%s: %s", command, git.stderr()).isZero();
+        return git.stdout();
     }
 
     private static List<String> linesOfSources(Predicate<String> filter) {

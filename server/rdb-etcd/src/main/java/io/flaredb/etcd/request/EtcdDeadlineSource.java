@@ -133,7 +133,8 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
             } else {
                 due.setSweep(true)
                         .setHeldRevision(
-                                HistoryHolds.of(storage, region.scheduler()).oldestRevision(layout.namespace()));
+                                HistoryHolds.of(storage, region.scheduler())
+                                        .oldestRevision(layout.namespace()));
             }
         }
         List<RaftCommand.ClientCommand> parts = new ArrayList<>();

@@ -1,11 +1,11 @@
 package io.flaredb.etcd.request;
 
 import com.google.common.base.Ticker;
-import io.flaredb.rpc.time.TaskScheduler;
 import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.collect.MapMaker;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.engine.ExtensionStorage;
 import java.time.Duration;
 import java.util.Map;
@@ -37,7 +37,12 @@ final class HistoryHolds {
                         return scheduler.nanoTime();
                     }
                 };
-        byId = CacheBuilder.newBuilder().ticker(ticker).expireAfterWrite(TTL).maximumSize(MAX_HOLDS).build();
+        byId =
+                CacheBuilder.newBuilder()
+                        .ticker(ticker)
+                        .expireAfterWrite(TTL)
+                        .maximumSize(MAX_HOLDS)
+                        .build();
     }
 
     static HistoryHolds of(ExtensionStorage storage, TaskScheduler scheduler) {

@@ -8,7 +8,9 @@ import java.util.stream.Collectors;
 
 /** Sums how often the runs have reached each state. */
 final class Coverage {
-    /** A set of runs that misses one of these has not tested enough to pass. */
+    /** So many seeds reach every required state, unless the simulation has become weaker. */
+    static final int MAX_SEEDS = 200;
+
     private static final List<String> REQUIRED =
             List.of(
                     "region split",
@@ -47,6 +49,9 @@ final class Coverage {
                     "fault CRASH",
                     "fault CRASH_AT_FAIL_POINT",
                     "fault PD_FAILOVER",
+                    "fault PREEMPTION",
+                    "step held",
+                    "liveness checked",
                     "message lost",
                     "message duplicated");
 

@@ -51,10 +51,11 @@ public final class Simulate {
             violations += reportViolation(run, first, seed, elapsed) ? 1 : 0;
         }
         printCoverage(coverage, first, seed - 1, violations);
-        if (!coverage.missing().isEmpty()) {
+        boolean isWeak = seed - first >= Coverage.MAX_SEEDS && !coverage.missing().isEmpty();
+        if (isWeak) {
             System.out.println("never reached: " + coverage.missing());
         }
-        return violations == 0 && coverage.missing().isEmpty();
+        return violations == 0 && !isWeak;
     }
 
     private static boolean find(long first, long seconds) {

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.server.InitialRegions;
 import io.flaredb.it.simulation.cluster.SimulatedClient;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.raft.RaftSettings;
@@ -18,6 +17,7 @@ import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.InitialRegions;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.List;
@@ -43,7 +43,8 @@ abstract class SimulatedScenario {
                             try (var started =
                                     new SimulatedCluster(
                                             world,
-                                            stores, new InitialRegions(3, List.of()),
+                                            stores,
+                                            new InitialRegions(3, List.of()),
                                             BYTES_PER_KEY,
                                             RaftSettings.PLAIN)) {
                                 cluster = started;

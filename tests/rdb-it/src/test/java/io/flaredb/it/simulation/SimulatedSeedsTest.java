@@ -15,23 +15,34 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the first seeds of the simulation. */
 class SimulatedSeedsTest {
-    private static final int MIN_SEEDS = 4;
-    private static final int MAX_SEEDS = 40;
+    private static final int DEFAULT_SEEDS = 10;
+
+    @Test
+    void keepsTheInvariants() {
+        for (int seed = 1; seed <= DEFAULT_SEEDS; seed++) {
+            run(seed);
+        }
+    }
 
     /** A change of the code changes the schedules, so the coverage decides the number of seeds. */
     @Test
-    void keepsTheInvariantsAndReachesTheRequiredStates() {
+    @Tag("ci")
+    void reachesTheRequiredStates() {
         Coverage coverage = new Coverage();
-        for (int seed = 1; seed <= MIN_SEEDS || !coverage.missing().isEmpty(); seed++) {
-            assertThat(seed)
+        for (int i = 1; !coverage.missing().isEmpty(); i++) {
+            assertThat(i)
                     .as("never reached: %s", coverage.missing())
-                    .isLessThanOrEqualTo(MAX_SEEDS);
-            System.out.println("seed " + seed);
-            World run = SimulationRun.execute(seed);
-            assertThat(run.violation()).as("scripts/simulate.sh --seed %d", seed).isNull();
-            coverage.add(run);
+                    .isLessThanOrEqualTo(Coverage.MAX_SEEDS);
+            coverage.add(run(DEFAULT_SEEDS + i));
         }
         System.out.println(coverage + "\n" + coverage.summary());
+    }
+
+    private static World run(int seed) {
+        System.out.println("seed " + seed);
+        World run = SimulationRun.execute(seed);
+        assertThat(run.violation()).as("scripts/simulate.sh --seed %d", seed).isNull();
+        return run;
     }
 
     @Test

@@ -76,7 +76,8 @@ final class SimulatedTransactions extends SimulatedWorkload {
         NavigableMap<String, CompletableFuture<CasGetResponse>> reads = new TreeMap<>();
         for (int i = world.random().nextInt(4); i >= 0; i--) {
             reads.computeIfAbsent(
-                    chooseKey(privateList != null ? privateList : chooseList()), key -> read(client, key, context.build()));
+                    chooseKey(privateList != null ? privateList : chooseList()),
+                    key -> read(client, key, context.build()));
         }
         return CompletableFuture.allOf(reads.values().toArray(CompletableFuture<?>[]::new))
                 .thenCompose(unused -> {

@@ -3,13 +3,13 @@ package io.flaredb.it.simulation;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.server.InitialRegions;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.fault.Nemesis;
 import io.flaredb.it.simulation.fault.Theme;
 import io.flaredb.it.simulation.raft.RaftSettings;
 import io.flaredb.it.simulation.world.FailureLog;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.server.InitialRegions;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.testfaults.DirectoryCopy;
 import java.io.IOException;
@@ -23,9 +23,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/**
- * One seed: load and faults in virtual time, a recovery without faults, and the checks.
- */
+/** One seed: load and faults in virtual time, a recovery without faults, and the checks. */
 final class SimulationRun {
     private static final long MIN_FAULT_NANOS = 40 * SECOND;
     private static final long MAX_FAULT_NANOS = 240 * SECOND;
@@ -67,7 +65,11 @@ final class SimulationRun {
         long bytesPerKey = world.between(1 << 20, 64 << 20);
         try (var cluster =
                 new SimulatedCluster(
-                        world, stores, new InitialRegions(replicas, splitKeys), bytesPerKey, RaftSettings.random(world))) {
+                        world,
+                        stores,
+                        new InitialRegions(replicas, splitKeys),
+                        bytesPerKey,
+                        RaftSettings.random(world))) {
             cluster.setRouteEvictionProbability(world.pick(List.of(0.02, 0.5, 0.9)));
             Nemesis nemesis = new Nemesis(cluster, theme, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
@@ -107,9 +109,13 @@ final class SimulationRun {
         world.run(SECOND); // the stores register in the order of their IDs
         int maxClients = Math.max(3, MAX_CLIENTS / workloads.size());
         for (SimulatedWorkload workload : workloads) {
-            workload.start(isBusy ? world.random().nextInt(2, maxClients + 1) : world.random().nextInt(2));
+            workload.start(
+                    isBusy ? world.random().nextInt(2, maxClients + 1) : world.random().nextInt(2));
         }
-        nemesis.run(() -> world.nowNanos() < MIN_FAULT_NANOS || (world.nowNanos() < MAX_FAULT_NANOS && world.nextSequence() < MAX_EVENTS));
+        nemesis.run(() ->
+                world.nowNanos() < MIN_FAULT_NANOS
+                        || (world.nowNanos() < MAX_FAULT_NANOS
+                                && world.nextSequence() < MAX_EVENTS));
 
         workloads.forEach(SimulatedWorkload::stop);
         awaitConvergence(cluster, workloads);
@@ -125,7 +131,8 @@ final class SimulationRun {
     private static List<Function<SimulatedCluster, SimulatedWorkload>> chooseWorkloads(
             World world, boolean isBusy) {
         if (!isBusy) {
-            return List.of(world.chance(0.5) ? SimulatedRegisters::new : SimulatedTransactions::new);
+            return List.of(
+                    world.chance(0.5) ? SimulatedRegisters::new : SimulatedTransactions::new);
         }
         return Stream.generate(() -> world.pick(WORKLOADS))
                 .limit(world.pick(List.of(1, 1, 1, 2, 3)))

@@ -25,7 +25,10 @@ final class DecisionChecker {
         if (request instanceof TxnFinishRequest finish) {
             ByteString id = finish.getTransactionId();
             if (commits.computeIfAbsent(id, unused -> finish.getCommit()) != finish.getCommit()) {
-                world.fail("transaction " + HexFormat.of().formatHex(id.toByteArray()) + " is both committed and aborted");
+                world.fail(
+                        "transaction "
+                                + HexFormat.of().formatHex(id.toByteArray())
+                                + " is both committed and aborted");
             }
         }
     }

@@ -194,7 +194,8 @@ public final class SimulatedClient implements ClusterClient {
     }
 
     private CompletableFuture<Route> route(Bytes key) {
-        if (world.chance(cluster.routeEvictionProbability / (cluster.storeOf(process) == null ? 8 : 1))) {
+        if (world.chance(
+                cluster.routeEvictionProbability / (cluster.storeOf(process) == null ? 8 : 1))) {
             routes.clear();
         }
         var floor = routes.floorEntry(key);

@@ -90,7 +90,9 @@ public final class SimulatedCluster implements AutoCloseable {
         onTransition = onTransition.andThen(observer);
     }
 
-    /** Sets how often a store has lost its routes when it needs one. Clients lose them less often. */
+    /**
+     * Sets how often a store has lost its routes when it needs one. Clients lose them less often.
+     */
     public void setRouteEvictionProbability(double value) {
         routeEvictionProbability = value;
     }

@@ -4,13 +4,13 @@ import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
-import io.flaredb.etcd.mvcc.LargeRequestMemory;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.extension.ExtensionExecutors;
@@ -44,7 +44,9 @@ public final class EtcdClients {
     public EtcdClients(SimulatedCluster cluster, List<ByteString> keys) {
         world = cluster.world;
         // The stores of earlier seeds have ended without releasing their reservations.
-        LargeRequestMemory.OF_PROCESS.newReservation().add(-LargeRequestMemory.OF_PROCESS.usedBytes());
+        LargeRequestMemory.OF_PROCESS
+                .newReservation()
+                .add(-LargeRequestMemory.OF_PROCESS.usedBytes());
         model = new EtcdModel(world);
         var stateMachine = new ObservedStateMachine(cluster, model, this::onPendingWrite);
         ExtensionExecutors.INTERCEPTOR.set(unused -> stateMachine);

@@ -6,13 +6,9 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
-import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.EnumMap;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -50,8 +46,11 @@ final class Episode {
         this.injector = injector;
         this.operator = operator;
         this.focus = focus;
-        this.initial = cluster.latestLeaders().stream()
-                        .filter(each -> each.id().equals(focus.region()) || focus.stores().contains(cluster.storeOf(each)))
+        this.initial =
+                cluster.latestLeaders().stream()
+                        .filter(each ->
+                                each.id().equals(focus.region())
+                                        || focus.stores().contains(cluster.storeOf(each)))
                         .map(Layout::of)
                         .toList();
         this.held = new HeldSteps(world, focus.stores(), next);
@@ -94,15 +93,25 @@ final class Episode {
         for (long i = world.chance(0.5) ? world.between(1, 10) : 0; i > 0; i--) {
             actions.add(() -> inject(world.pick(swarm.faults())));
         }
-        for (long i = world.chance(swarm.theme().commandShare) ? world.between(1, 9) : 0; i > 0; i--) {
+        for (long i = world.chance(swarm.theme().commandShare) ? world.between(1, 9) : 0;
+                i > 0;
+                i--) {
             actions.add(() -> await(operator.issue(swarm.pickCommand(world), focus)));
         }
         if (world.chance(0.3)) { // it is cheap, and replaces all state of the placement driver
-            actions.add(() -> await(injector.inject(Fault.PD_FAILOVER, focus.pickStore(), focus, 20 * MILLISECOND)));
+            actions.add(() ->
+                    await(
+                            injector.inject(
+                                    Fault.PD_FAILOVER,
+                                    focus.pickStore(),
+                                    focus,
+                                    20 * MILLISECOND)));
         }
         Collections.shuffle(actions, world.random());
         if (world.chance(0.7)) {
-            actions.add(world.random().nextInt(actions.size() / 2 + 1), () -> startOutage(world.pick(swarm.outages())));
+            actions.add(
+                    world.random().nextInt(actions.size() / 2 + 1),
+                    () -> startOutage(world.pick(swarm.outages())));
         }
         actions.addFirst(this::wakeClients);
         return actions;
@@ -122,7 +131,9 @@ final class Episode {
     private void startOutage(Fault fault) {
         focus.stores().forEach(store -> injector.inject(fault, store, focus, 2 * MAX_NANOS));
         if (world.chance(0.7)) {
-            world.runWhile(world.random().nextLong(SECOND, (world.chance(0.25) ? 10 : 2) * SECOND), mayContinue);
+            world.runWhile(
+                    world.random().nextLong(SECOND, (world.chance(0.25) ? 10 : 2) * SECOND),
+                    mayContinue);
         }
     }
 
@@ -132,8 +143,13 @@ final class Episode {
                 CompletableFuture.allOf(
                         focus.stores().stream()
                                 .flatMap(store -> store.replicas().stream())
-                                .filter(replica -> initial.stream().anyMatch(each -> each.range().equals(replica.range())))
-                                .map(replica -> injector.inject(Fault.MISSED_ENTRIES, replica, focus, SECOND))
+                                .filter(replica ->
+                                        initial.stream()
+                                                .anyMatch(each ->
+                                                        each.range().equals(replica.range())))
+                                .map(replica ->
+                                        injector.inject(
+                                                Fault.MISSED_ENTRIES, replica, focus, SECOND))
                                 .toArray(CompletableFuture<?>[]::new));
         world.runWhile(SECOND, () -> !compacted.isDone() && mayContinue.getAsBoolean());
     }
@@ -161,9 +177,7 @@ final class Episode {
                                     && mayContinue.getAsBoolean());
             return;
         }
-        world.runWhile(
-                10 * SECOND,
-                () -> !action.isDone() && mayContinue.getAsBoolean());
+        world.runWhile(10 * SECOND, () -> !action.isDone() && mayContinue.getAsBoolean());
         if (world.chance(0.5)) {
             world.runWhile(world.between(MILLISECOND, maxWaitNanos), mayContinue);
         }

@@ -19,6 +19,8 @@ enum Fault {
     ELECTION,
     /** A replica receives no Raft messages. */
     DISCONNECTED_REPLICA,
+    /** No replica of a region receives Raft messages, while the other regions continue. */
+    LOST_QUORUM,
     /** A replica receives no Raft messages until the others have compacted their logs. */
     MISSED_ENTRIES,
     /** A replica hears its leader, but soon stops to accept entries. */
@@ -29,7 +31,14 @@ enum Fault {
     /** The store flushes its data, which changes what a crash loses. */
     FLUSH;
 
-    /** The faults that keep a replica from following its log, while the others continue. */
+    /** The faults that keep a replica from following its log. */
     static final List<Fault> OUTAGES =
-            List.of(CRASH, PAUSE, ISOLATION, PARTITION, DISCONNECTED_REPLICA, STALLED_LOG);
+            List.of(
+                    CRASH,
+                    PAUSE,
+                    ISOLATION,
+                    PARTITION,
+                    DISCONNECTED_REPLICA,
+                    LOST_QUORUM,
+                    STALLED_LOG);
 }

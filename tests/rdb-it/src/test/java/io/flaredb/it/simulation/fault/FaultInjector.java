@@ -100,6 +100,11 @@ final class FaultInjector {
                 world.after(20 * MILLISECOND, () -> ended.complete(true));
             }
             case DISCONNECTED_REPLICA -> disconnect(group, nanos, ended);
+            case LOST_QUORUM ->
+                    cluster.replicas().stream()
+                            .filter(each -> each.id().equals(replica.id()))
+                            .flatMap(each -> SimulatedCluster.groupOf(each).stream())
+                            .forEach(each -> disconnect(each, nanos, ended));
             case MISSED_ENTRIES -> {
                 disconnect(group, nanos, ended);
                 compactWithout(replica, MAX_COMPACTION_ROUNDS, ended);

@@ -1,5 +1,6 @@
 package io.flaredb.it.simulation.fault;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.world.Cause;
@@ -7,7 +8,6 @@ import io.flaredb.it.simulation.world.World;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
-import io.flaredb.bytes.KeyRange;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -21,7 +21,12 @@ import org.jspecify.annotations.Nullable;
  * @param range the keys of the region at the start of the episode
  * @param members the stores that had a replica of the region then
  */
-record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable RegionId region, KeyRange range, List<SimulatedStore> members) {
+record Focus(
+        SimulatedCluster cluster,
+        List<SimulatedStore> stores,
+        @Nullable RegionId region,
+        KeyRange range,
+        List<SimulatedStore> members) {
     private static final double HIT_PROBABILITY = 0.8;
 
     /** Returns a focus on no particular store or region. */
@@ -48,21 +53,27 @@ record Focus(SimulatedCluster cluster, List<SimulatedStore> stores, @Nullable Re
                 .map(cluster::storeOf)
                 .forEach(members::add);
         SimulatedStore first = world.chance(0.6) ? store : world.pick(members);
-        List<SimulatedStore> others = members.stream().filter(each -> each != first).distinct().toList();
+        List<SimulatedStore> others =
+                members.stream().filter(each -> each != first).distinct().toList();
         boolean toleratesTwo = others.size() >= 4;
         SimulatedStore second =
-                !others.isEmpty() && world.chance(toleratesTwo ? 0.75 : 0.15) ? world.pick(others) : first;
+                !others.isEmpty() && world.chance(toleratesTwo ? 0.75 : 0.15)
+                        ? world.pick(others)
+                        : first;
         KeyRange range =
                 cluster.replicas().stream()
                         .filter(each -> each.id().equals(region))
                         .max(Comparator.comparing(RegionPeer::epochVersion))
                         .map(RegionPeer::range)
                         .orElse(KeyRange.ALL);
-        return new Focus(cluster, Stream.of(first, second).distinct().toList(), region, range, members);
+        return new Focus(
+                cluster, Stream.of(first, second).distinct().toList(), region, range, members);
     }
 
     Optional<RegionPeer> leader() {
-        return cluster.latestLeaders().stream().filter(each -> each.id().equals(region)).findFirst();
+        return cluster.latestLeaders().stream()
+                .filter(each -> each.id().equals(region))
+                .findFirst();
     }
 
     private boolean hits() {

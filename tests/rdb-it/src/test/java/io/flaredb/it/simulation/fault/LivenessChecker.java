@@ -50,7 +50,9 @@ record LivenessChecker(SimulatedCluster cluster) {
         List<RaftPeer> peers = groups.stream().map(SimulatedGroup::self).toList();
         return groups.stream().noneMatch(SimulatedGroup::isElected)
                 && groups.stream()
-                        .filter(group -> group.voterSets().stream().anyMatch(each -> each.contains(group.self())))
+                        .filter(group ->
+                                group.voterSets().stream()
+                                        .anyMatch(each -> each.contains(group.self())))
                         .max(Comparator.comparing(SimulatedGroup::lastEntry))
                         .filter(best ->
                                 best.voterSets().stream().allMatch(each -> isQuorum(peers, each)))

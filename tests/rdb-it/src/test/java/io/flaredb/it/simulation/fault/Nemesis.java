@@ -69,9 +69,7 @@ public final class Nemesis {
 
     /** Runs episodes while a condition holds. Afterwards no fault remains. */
     public void run(BooleanSupplier condition) {
-        world.trace(
-                "faults",
-                swarm + ", crashes at " + hitsUntilCrash);
+        world.trace("faults", swarm + ", crashes at " + hitsUntilCrash);
         double stallProbability = world.chance(0.5) ? world.between(1, 100) / 20_000.0 : 0;
         double lossProbability = world.chance(0.5) ? world.between(1, 100) / 2_000.0 : 0;
         operator.start();
@@ -173,7 +171,10 @@ public final class Nemesis {
             world.reached("crash at " + point);
             store.process().trace("reaches " + point);
             store.crash(world.between(10 * MILLISECOND, 5 * SECOND));
-        } else if (PREEMPTIBLE.contains(point) && store.isUp() && world.chance(0.4) && trigger.fires(point)) {
+        } else if (PREEMPTIBLE.contains(point)
+                && store.isUp()
+                && world.chance(0.4)
+                && trigger.fires(point)) {
             preempt(store, point);
         }
     }

@@ -14,8 +14,8 @@ import io.flaredb.server.region.RegionPeer;
 import java.util.List;
 
 /**
- * Protects a prefix while a split divides it, and repeats that command until it is
- * accepted. At most one of them may succeed.
+ * Protects a prefix while a split divides it, and repeats that command until it is accepted. At
+ * most one of them may succeed.
  */
 final class PrefixProtection {
     private final SimulatedCluster cluster;
@@ -31,11 +31,16 @@ final class PrefixProtection {
     void raceWithSplitAt(Bytes key) {
         ByteString prefix = ByteString.copyFrom(key.unsafeArray(), 0, 1);
         if (protectedPrefixes().contains(prefix) && world.chance(0.8)) {
-            send("unprotect", prefix, SetRegionSettingRequest.newBuilder().setUnprotectPrefix(prefix));
+            send(
+                    "unprotect",
+                    prefix,
+                    SetRegionSettingRequest.newBuilder().setUnprotectPrefix(prefix));
         }
         if (key.size() > 1 && world.chance(0.7)) {
             long endNanos = world.nowNanos() + 10 * SECOND;
-            world.after(world.between(2 * MILLISECOND, 200 * MILLISECOND), () -> protect(prefix, endNanos));
+            world.after(
+                    world.between(2 * MILLISECOND, 200 * MILLISECOND),
+                    () -> protect(prefix, endNanos));
         }
     }
 

@@ -2,7 +2,6 @@ package io.flaredb.it.simulation.fault;
 
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 
-import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
@@ -13,8 +12,6 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.SchedulerKind;
-import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.proto.pd.SetRegionSettingRequest;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionDescriptors;
 import io.flaredb.server.region.RegionPeer;
@@ -112,7 +109,9 @@ final class SimulatedOperator {
             Focus focus,
             Predicate<RegionPeer> qualifies,
             Function<RegionPeer, CompletableFuture<?>> command) {
-        return focus.pickReplica((world.chance(0.1) ? cluster.leaders() : cluster.latestLeaders()).stream().filter(qualifies).toList())
+        return focus.pickReplica(
+                        (world.chance(0.1) ? cluster.leaders() : cluster.latestLeaders())
+                                .stream().filter(qualifies).toList())
                 .<CompletableFuture<?>>map(command)
                 .orElse(DONE);
     }
@@ -136,7 +135,8 @@ final class SimulatedOperator {
     /** Merges instead if there are enough regions, so that the next split has a target. */
     private CompletableFuture<?> splitOrMerge(RegionPeer leader) {
         List<Bytes> keys = keysIn(leader);
-        if (rightNeighborOf(leader) != null && (keys.isEmpty() || cluster.latestLeaders().size() >= maxRegions)) {
+        if (rightNeighborOf(leader) != null
+                && (keys.isEmpty() || cluster.latestLeaders().size() >= maxRegions)) {
             return mergeAnywhere(leader);
         }
         return keys.isEmpty() ? DONE : split(leader, world.pick(keys));
@@ -192,12 +192,18 @@ final class SimulatedOperator {
         List<Long> current = Layout.storesOf(leader);
         List<Long> stores = new ArrayList<>(current);
         Collections.shuffle(stores, world.random());
-        int size = world.chance(0.8) ? cluster.pd.state().config().getReplicas() : world.random().nextInt(1, 6);
-        int kept = world.pick(List.of(0, 0, current.size() / 2, current.size() - 1, current.size() - 1));
+        int size =
+                world.chance(0.8)
+                        ? cluster.pd.state().config().getReplicas()
+                        : world.random().nextInt(1, 6);
+        int kept =
+                world.pick(
+                        List.of(0, 0, current.size() / 2, current.size() - 1, current.size() - 1));
         stores.subList(Math.min(kept, size), stores.size()).clear();
 
         // The stores of the focus may not respond, and earlier members would undo a relocation.
-        List<SimulatedStore> avoided = world.pick(List.of(focus.members(), focus.members(), focus.stores(), List.of()));
+        List<SimulatedStore> avoided =
+                world.pick(List.of(focus.members(), focus.members(), focus.stores(), List.of()));
         List<SimulatedStore> candidates = new ArrayList<>(cluster.stores);
         Collections.shuffle(candidates, world.random());
         candidates.stream()
@@ -208,7 +214,9 @@ final class SimulatedOperator {
             stores.add(leader.self().getStoreId());
         }
         KeyRange range =
-                focus.range().contains(leader.range().startInclusive()) ? focus.range() : leader.range();
+                focus.range().contains(leader.range().startInclusive())
+                        ? focus.range()
+                        : leader.range();
         return pursue(new Layout(range, stores, stores.getFirst()), /* asOneRegion= */ false);
     }
 

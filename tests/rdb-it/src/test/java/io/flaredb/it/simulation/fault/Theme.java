@@ -50,7 +50,15 @@ public enum Theme {
 
     public static Theme choose(World world) {
         return world.pick(
-                List.of(REQUESTS, REQUESTS, REQUESTS, RANGES, RANGES, MEMBERSHIP, MEMBERSHIP, EVERYTHING));
+                List.of(
+                        REQUESTS,
+                        REQUESTS,
+                        REQUESTS,
+                        RANGES,
+                        RANGES,
+                        MEMBERSHIP,
+                        MEMBERSHIP,
+                        EVERYTHING));
     }
 
     /** Without busy clients, the nemesis gets further, and no write hides a missing event. */
@@ -70,7 +78,8 @@ public enum Theme {
 
     /** Returns commands in groups, because one alone would soon have no target. */
     List<List<Command>> chooseCommands(World world) {
-        List<List<Command>> groups = new ArrayList<>(world.pickAbout(this == EVERYTHING ? 0.7 : 0.25, GROUPS));
+        List<List<Command>> groups =
+                new ArrayList<>(world.pickAbout(this == EVERYTHING ? 0.7 : 0.25, GROUPS));
         switch (this) {
             case REQUESTS, EVERYTHING -> {}
             case RANGES -> {
