@@ -208,8 +208,7 @@ public final class LeaseMonitor implements AutoCloseable {
                             }
                             return true;
                         })
-                        .copy(); // a timeout would otherwise skip the stage that releases the
-        // memory
+                        .copy(); // the timeout must not skip the release of memory
         Future<?> timeout = loop.schedule(MAX_RELEASE_WAIT, () -> released.complete(false));
         return released.whenComplete((unused, unused2) -> timeout.cancel(false));
     }

@@ -93,6 +93,6 @@ public final class WatchLoop implements Executor {
         synchronized (this) {
             thread.shutdownNow();
         }
-        Uninterruptibles.awaitTerminationUninterruptibly(thread, timeout);
+        var unused = Uninterruptibles.awaitTerminationUninterruptibly(thread, timeout);
     }
 }

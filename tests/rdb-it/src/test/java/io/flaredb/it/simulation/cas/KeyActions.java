@@ -127,8 +127,8 @@ final class KeyActions {
         var request =
                 CasPutRequest.newBuilder()
                         .setKey(key.bytes())
-                        .setValue(write.value)
-                        .setExpiry(write.expiry)
+                        .setValue(Objects.requireNonNull(write.value))
+                        .setExpiry(Objects.requireNonNull(write.expiry))
                         .build();
         return send(
                 client,

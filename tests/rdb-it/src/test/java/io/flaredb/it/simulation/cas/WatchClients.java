@@ -101,7 +101,7 @@ public final class WatchClients {
                 .thenCompose(unused ->
                         writers.await(() ->
                                 writers.readAll(client)
-                                        .thenApply(current ->
+                                        .thenApply((List<@Nullable Write> current) ->
                                                 world.nowNanos() < endNanos
                                                         ? "the watches are not idle"
                                                         : findMissing(current))))

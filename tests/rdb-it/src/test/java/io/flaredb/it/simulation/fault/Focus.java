@@ -63,7 +63,7 @@ record Focus(
         KeyRange range =
                 cluster.replicas().stream()
                         .filter(each -> each.id().equals(region))
-                        .max(Comparator.comparing(RegionPeer::epochVersion))
+                        .max(Comparator.comparingLong(RegionPeer::epochVersion))
                         .map(RegionPeer::range)
                         .orElse(KeyRange.ALL);
         return new Focus(
