@@ -41,7 +41,7 @@ final class SimulatedLeader {
         long nextIndex = log.lastIndex() + 1;
         long matchIndex;
         long confirmedSequence;
-        long contactNanos = world.nowNanos(); // when the last answered request was sent
+        long contactNanos = world.nowNanos(); // when the last acknowledged request left
         boolean needsSnapshot;
     }
 

@@ -41,7 +41,7 @@ public final class StepGate {
             if (hold.selects().test(step)) {
                 world.reached("step held");
                 if (hold.resumptions().size() < MAX_TRACED_STEPS) {
-                    step.process().trace("holds a " + step.kind());
+                    step.process().trace("holds " + step.kind());
                 }
                 hold.resumptions().add(() -> step.process().execute(action));
                 return;
