@@ -21,7 +21,12 @@ public final class CoalescingTrigger implements Runnable {
     @Override
     public void run() {
         if (queued.compareAndSet(false, true)) {
-            executor.execute(dequeueAndRun);
+            try {
+                executor.execute(dequeueAndRun);
+            } catch (RuntimeException | Error e) {
+                queued.set(false); // the executor may start its thread at the next call
+                throw e;
+            }
         }
     }
 }
