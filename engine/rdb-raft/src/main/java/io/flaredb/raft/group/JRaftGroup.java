@@ -310,10 +310,13 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
                 new ReadIndexClosure(timeoutMillis) {
                     @Override
                     public void run(Status status, long index, byte[] context) {
-                        if (status.isOk()) {
-                            read.complete(index);
-                        } else {
+                        if (!status.isOk()) {
                             read.completeExceptionally(statusMapper.of(status));
+                        } else if (!leader.equals(self) && isElected()) {
+                            // This replica may have responded itself, without the check above.
+                            read.completeExceptionally(new NotLeaderException(null));
+                        } else {
+                            read.complete(index);
                         }
                     }
                 };

@@ -151,7 +151,9 @@ final class JRaftDriver implements RaftDriver {
         CompletableFuture<Boolean> resumed = new CompletableFuture<>();
         ((RecordingMachine) group.machine()).resumed = resumed;
         try {
-            var unused = group.propose("stall".getBytes(UTF_8));
+            groups.values().stream()
+                    .filter(JRaftGroup::isElected)
+                    .forEach(leader -> leader.propose("stall".getBytes(UTF_8)));
             await(() -> group.applyingIndex() >= index);
             action.run();
         } finally {

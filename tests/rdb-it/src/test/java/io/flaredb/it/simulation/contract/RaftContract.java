@@ -86,6 +86,21 @@ abstract class RaftContract extends RaftContractSteps {
         assertThat(storedTerm(1)).isEqualTo(term);
     }
 
+    @Test
+    void groupAcceptsWritesAgainWhenARestartedReplicaRestoresItsQuorum() {
+        startGroup(3);
+        group(2).close();
+        group(3).close();
+        driver.setTimeoutsEnabled(1, true);
+        driver.await(group(1)::hasLostQuorum);
+
+        start(2, RaftConfiguration.UNKNOWN);
+        elect(1);
+        write(1, "a");
+
+        driver.await(() -> machine(2).has("a"));
+    }
+
     /**
      * A replica has none of the change's entries (0), the joint one (1), or also the final one (2).
      */
@@ -437,6 +452,24 @@ abstract class RaftContract extends RaftContractSteps {
         assertFails(group(1).readIndex(Consistency.LEASE), NotLeaderException.class);
         assertFails(group(2).readIndex(Consistency.READ_INDEX), GroupBusyException.class);
         assertThat(group(1).isElected()).isTrue();
+    }
+
+    /** An only voter would respond with its commit index, which can lack acknowledged writes. */
+    @Test
+    void readOfAFollowerFailsIfItsReplicaHasBeenElected() {
+        startGroup(2);
+        List<CompletableFuture<Long>> reads = new ArrayList<>();
+
+        driver.whileApplyStalls(
+                2,
+                () -> {
+                    complete(group(1).removePeer(peer(1)));
+                    driver.await(group(2)::isElected);
+                    reads.add(group(2).readIndex(Consistency.READ_INDEX));
+                });
+
+        driver.await(reads.getFirst()::isDone);
+        assertThat(reads.getFirst()).isCompletedExceptionally();
     }
 
     // Proposals

@@ -35,7 +35,7 @@ interface RaftDriver extends AutoCloseable {
     /** Makes a replica miss the entries after an index, but no heartbeats or snapshots. */
     void acceptEntriesThrough(long store, long index);
 
-    /** Runs an action while a leader's apply thread is busy. May write an entry first. */
+    /** Runs an action while a replica's apply thread is busy. May write an entry first. */
     void whileApplyStalls(long store, Runnable action);
 
     /** Runs an action, which must not wait, while a leader takes no proposals from its queue. */

@@ -370,7 +370,13 @@ public final class SimulatedGroup<R> implements RaftGroup<R> {
         CompletableFuture<Long> read =
                 CompletableFuture.supplyAsync(() -> requestReadIndex(mayUseLease), process)
                         .thenCompose(Function.identity())
-                        .thenCompose(applier::awaitApplied);
+                        .thenCompose(applier::awaitApplied)
+                        .thenApply(index -> {
+                            if (!known.equals(self) && isElected()) {
+                                throw new NotLeaderException(null);
+                            }
+                            return index;
+                        });
         process.after(
                 timeoutNanos,
                 () -> {
