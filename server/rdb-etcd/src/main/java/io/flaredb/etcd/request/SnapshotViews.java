@@ -42,7 +42,8 @@ final class SnapshotViews {
                     false,
                     List.of(new KeyPermission(KeyAccess.READ, KeyRange.startingWith(Bytes.EMPTY))));
 
-    private record View(PinnedView data, KeySpaceState state, AtomicBoolean wasUsed) {}
+    private record View(
+            long id, long callId, PinnedView data, KeySpaceState state, AtomicBoolean wasUsed) {}
 
     private final Map<Long, View> views = new ConcurrentHashMap<>();
 
@@ -57,7 +58,9 @@ final class SnapshotViews {
                     var response = KeySpaceResponse.newBuilder();
                     try {
                         switch (step.getStepCase()) {
-                            case OPEN -> open(engine, region, layout, response);
+                            case OPEN ->
+                                    describe(
+                                            open(engine, region, layout, step.getOpen()), response);
                             case CHANGES_FROM, REMAINING_FROM, LEASES_FROM ->
                                     response.setSnapshotPage(read(layout, step, progress));
                             case CLOSE -> close(step.getViewId());
@@ -72,11 +75,14 @@ final class SnapshotViews {
                 });
     }
 
-    private synchronized void open(
-            StorageEngine engine,
-            RegionPeer region,
-            KeySpaceLayout layout,
-            KeySpaceResponse.Builder response) {
+    /** A response can be lost, so a repeated request gets the view that its call already has. */
+    private synchronized View open(
+            StorageEngine engine, RegionPeer region, KeySpaceLayout layout, long callId) {
+        for (View view : views.values()) {
+            if (view.callId() == callId) {
+                return view;
+            }
+        }
         if (views.size() >= MAX_VIEWS) {
             throw EtcdException.limitExceeded(
                     "the store is reading %d snapshots, which is the maximum".formatted(MAX_VIEWS));
@@ -86,24 +92,28 @@ final class SnapshotViews {
                     Status.ABORTED.withDescription(
                             "flaredb: the replica is replaying its log after a restart; repeat the call"));
         }
+        long versionBase = engine.applyState(region.id()).versionBase(); // not later than the data
         PinnedView data = engine.pin();
         try {
-            KeySpaceState state =
-                    new MvccReader(data.extensions(), layout)
-                            .state(engine.applyState(region.id()).versionBase());
+            KeySpaceState state = new MvccReader(data.extensions(), layout).state(versionBase);
             MvccReader.checkNotImporting(state);
             long id = region.scheduler().random().nextLong();
-            views.put(id, new View(data, state, new AtomicBoolean(true)));
+            View view = new View(id, callId, data, state, new AtomicBoolean(true));
+            views.put(id, view);
             closeWhenIdle(id, region.scheduler().delayedExecutor(IDLE_CHECK_INTERVAL));
-            response.setRevision(state.getRevision())
-                    .getSnapshotPageBuilder()
-                    .getNextBuilder()
-                    .setViewId(id)
-                    .setChangesFrom(0);
+            return view;
         } catch (RuntimeException e) {
             data.close();
             throw e;
         }
+    }
+
+    private static void describe(View view, KeySpaceResponse.Builder response) {
+        response.setRevision(view.state().getRevision())
+                .getSnapshotPageBuilder()
+                .getNextBuilder()
+                .setViewId(view.id())
+                .setChangesFrom(0);
     }
 
     private void closeWhenIdle(long id, Executor nextCheck) {

@@ -103,7 +103,7 @@ public final class EtcdSnapshotSender
                 files.acquire();
                 try (FileChannel file = newFile(storage)) {
                     spooler.authorize(() -> caller); // the wait may have outlasted the permission
-                    long revision = spooler.writeTo(file);
+                    long revision = spooler.writeTo(file, keySpace.scheduler().random().nextLong());
                     arguments += " revision=" + revision;
                     sendFile(file, keySpace.header(revision));
                 } finally {
@@ -118,7 +118,7 @@ public final class EtcdSnapshotSender
                         Status.RESOURCE_EXHAUSTED.withDescription(
                                 "flaredb: cannot write the temporary snapshot file: "
                                         + e.getMessage());
-            } catch (IOException | RuntimeException e) {
+            } catch (IOException | RuntimeException | Error e) {
                 LOG.error("a snapshot of the {} failed", keySpace.namespace(), e);
                 result = Status.INTERNAL.withDescription("internal error; see the server's log");
             }

@@ -50,6 +50,7 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")
 class EtcdSnapshotTest {
+    private final AtomicInteger callIds = new AtomicInteger();
     private Path directory;
     private TestKeySpace space;
     private KeySpaceClient client;
@@ -126,6 +127,19 @@ class EtcdSnapshotTest {
     }
 
     @Test
+    void retriesWhoseResponsesAreLostDoNotUseUpTheViews() throws Exception {
+        Path file =
+                spool((request, context) -> {
+                    for (int i = 0; i < 100 && request.getSnapshotStep().hasOpen(); i++) {
+                        client.execute(request, context).join();
+                    }
+                    return client.execute(request, context);
+                });
+
+        assertHolds(file, all());
+    }
+
+    @Test
     void readsTheLocalReplicaWithoutALeader() throws Exception {
         assertHolds(
                 spool((unused, unused2) ->
@@ -192,7 +206,8 @@ class EtcdSnapshotTest {
         Path path = Files.createTempFile(directory, null, null);
         try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
             var unused =
-                    new SnapshotSpooler(leader, client::readReplica, unused2 -> {}).writeTo(file);
+                    new SnapshotSpooler(leader, client::readReplica, unused2 -> {})
+                            .writeTo(file, callIds.incrementAndGet());
         }
         return Files.write(
                 path,

@@ -95,12 +95,9 @@ final class SnapshotSaver {
                 });
     }
 
-    /** Each retry of an open leaves a view for up to two minutes, and their number is limited. */
     private static boolean isExpected(Status status) {
         return status.getCode() == Status.Code.ABORTED
-                || EtcdEndpoints.isTransient(Reply.of(status))
-                || String.valueOf(status.getDescription())
-                        .endsWith("snapshots, which is the maximum");
+                || EtcdEndpoints.isTransient(Reply.of(status));
     }
 
     private void check(String name, Content saved, long applied, EtcdModel.Mark sent) {
