@@ -275,9 +275,10 @@ final class KeySpaceReads {
                                 state,
                                 region,
                                 responseBytes);
+        long base = versionBase(region);
         try {
             return engine.extensions()
-                    .atSnapshot(snapshot -> run(completing, snapshot, region, progress));
+                    .atSnapshot(snapshot -> run(completing, snapshot, base, region, progress));
         } catch (BlockedException ignored) {
             throw pendingWriteError();
         }
@@ -294,7 +295,12 @@ final class KeySpaceReads {
                 null,
                 region -> {
                     try {
-                        return run(query, new MemoryReader(storage), region, ReadProgress.IGNORED);
+                        return run(
+                                query,
+                                new MemoryReader(storage),
+                                versionBase(region),
+                                region,
+                                ReadProgress.IGNORED);
                     } catch (MemoryMiss | BlockedException ignored) {
                         return null;
                     }
@@ -302,7 +308,8 @@ final class KeySpaceReads {
                 (region, progress) -> {
                     KeySpaceState before = stateOf(storage, region);
                     try {
-                        ByteString response = run(query, storage, region, progress);
+                        ByteString response =
+                                run(query, storage, versionBase(region), region, progress);
                         if (before.getCompactRevision()
                                 == stateOf(storage, region).getCompactRevision()) {
                             return response;
@@ -315,19 +322,25 @@ final class KeySpaceReads {
     }
 
     private KeySpaceState stateOf(ExtensionReader storage, RegionPeer region) {
-        return new MvccReader(storage, layout).state(engine.applyState(region.id()).versionBase());
+        return new MvccReader(storage, layout).state(versionBase(region));
+    }
+
+    /** Must be read before the data. With a later base, old data would get the new revision. */
+    private long versionBase(RegionPeer region) {
+        return engine.applyState(region.id()).versionBase();
     }
 
     private ByteString run(
-            Query query, ExtensionReader storage, RegionPeer region, ReadProgress progress) {
-        KeySpaceState state = stateOf(storage, region);
+            Query query,
+            ExtensionReader storage,
+            long versionBase,
+            RegionPeer region,
+            ReadProgress progress) {
+        KeySpaceState state = new MvccReader(storage, layout).state(versionBase);
         try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
             if (PendingRevision.isUndecided(state)
-                    && Long.compareUnsigned(
-                                    engine.applyState(region.id()).versionBase(),
-                                    state.getVersionBase())
-                            > 0) {
+                    && Long.compareUnsigned(versionBase, state.getVersionBase()) > 0) {
                 throw RegionErrors.serverIsBusy(); // after a restore, the revision has yet to jump
             }
             ByteLimit size =
