@@ -125,7 +125,7 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                 (reader, state, region, responseBytes) -> {
                     HistoryHolds holds = HistoryHolds.of(storage, region.scheduler());
                     Namespace namespace = reader.layout().namespace();
-                    long id = region.scheduler().random().nextLong();
+                    long id = holds.newId();
                     holds.hold(
                             id,
                             namespace,

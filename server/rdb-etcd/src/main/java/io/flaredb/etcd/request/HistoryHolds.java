@@ -9,6 +9,7 @@ import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.storage.engine.ExtensionStorage;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * The revisions that the reads on one store still need for their later pages. While the store
@@ -28,6 +29,7 @@ final class HistoryHolds {
     private record Hold(Namespace namespace, long revision) {}
 
     private final Cache<Long, Hold> byId;
+    private final AtomicLong lastId;
 
     private HistoryHolds(TaskScheduler scheduler) {
         Ticker ticker =
@@ -37,6 +39,7 @@ final class HistoryHolds {
                         return scheduler.nanoTime();
                     }
                 };
+        lastId = new AtomicLong(scheduler.random().nextLong()); // holds move between stores
         byId =
                 CacheBuilder.newBuilder()
                         .ticker(ticker)
@@ -47,6 +50,10 @@ final class HistoryHolds {
 
     static HistoryHolds of(ExtensionStorage storage, TaskScheduler scheduler) {
         return BY_STORE.computeIfAbsent(storage, unused -> new HistoryHolds(scheduler));
+    }
+
+    long newId() {
+        return lastId.incrementAndGet();
     }
 
     void hold(long id, Namespace namespace, long revision) {
