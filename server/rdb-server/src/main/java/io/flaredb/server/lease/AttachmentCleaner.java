@@ -349,14 +349,14 @@ final class AttachmentCleaner {
         }
     }
 
-    /** Makes the leases of a failed round due. */
+    /** Makes the leases of a failed round due later, because each check starts another round. */
     private synchronized void retryRound(Set<Bytes> incomplete) {
         if (closed) {
             return;
         }
-        long now = nowMillis();
-        incomplete.forEach(id -> index.restore(new LeaseKeys(id, List.of(), false), now));
-        deleting.keySet().forEach(id -> index.reschedule(id, now));
+        long due = nowMillis() + SHORT_DELAY_MILLIS;
+        incomplete.forEach(id -> index.restore(new LeaseKeys(id, List.of(), false), due));
+        deleting.keySet().forEach(id -> index.reschedule(id, due));
     }
 
     private void finishRound(@Nullable Throwable failure) {
