@@ -74,7 +74,7 @@ final class SimulationRun {
             Nemesis nemesis = new Nemesis(cluster, theme, SimulatedWorkload.LETTERS);
             FailPoint.OBSERVER.set(nemesis::onFailPoint);
             try {
-                run(cluster, nemesis, theme.choosesBusyClients(world));
+                run(cluster, nemesis, theme);
             } finally {
                 FailPoint.OBSERVER.remove();
             }
@@ -102,10 +102,13 @@ final class SimulationRun {
         }
     }
 
-    private static void run(SimulatedCluster cluster, Nemesis nemesis, boolean isBusy) {
+    private static void run(SimulatedCluster cluster, Nemesis nemesis, Theme theme) {
         World world = cluster.world;
+        boolean isBusy = theme.choosesBusyClients(world);
         List<SimulatedWorkload> workloads =
-                chooseWorkloads(world, isBusy).stream().map(each -> each.apply(cluster)).toList();
+                chooseWorkloads(world, theme, isBusy).stream()
+                        .map(each -> each.apply(cluster))
+                        .toList();
         world.run(SECOND); // the stores register in the order of their IDs
         int maxClients = Math.max(3, MAX_CLIENTS / workloads.size());
         for (SimulatedWorkload workload : workloads) {
@@ -117,6 +120,7 @@ final class SimulationRun {
                         || (world.nowNanos() < MAX_FAULT_NANOS
                                 && world.nextSequence() < MAX_EVENTS));
 
+        cluster.setRouteEvictionProbability(0); // it makes every retry forget the leader
         workloads.forEach(SimulatedWorkload::stop);
         awaitConvergence(cluster, workloads);
         workloads.forEach(SimulatedWorkload::startFinalReads);
@@ -129,7 +133,10 @@ final class SimulationRun {
 
     /** A single workload is the cheapest per fault, but some bugs need the keys of another. */
     private static List<Function<SimulatedCluster, SimulatedWorkload>> chooseWorkloads(
-            World world, boolean isBusy) {
+            World world, Theme theme, boolean isBusy) {
+        if (theme == Theme.RANGES && world.chance(0.4)) { // splits and merges move their state
+            return List.of(world.chance(0.5) ? SimulatedLeases::new : SimulatedWatches::new);
+        }
         if (!isBusy) {
             return List.of(
                     world.chance(0.5) ? SimulatedRegisters::new : SimulatedTransactions::new);

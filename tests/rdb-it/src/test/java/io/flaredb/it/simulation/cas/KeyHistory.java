@@ -1,5 +1,7 @@
 package io.flaredb.it.simulation.cas;
 
+import static io.flaredb.it.simulation.world.World.MILLISECOND;
+
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -201,6 +203,9 @@ final class KeyHistory {
             fail("has another expiry than its " + found.put());
         } else if (lease != null) {
             lease.onKeyFound(sentNanos, name);
+        } else if (lifetime.hasTtl()
+                && !lifetime.mayBeOver(world.nowNanos() + response.getTtlMs() * MILLISECOND)) {
+            fail("has only " + response.getTtlMs() + " ms left after its " + found.put());
         }
         return found.put();
     }

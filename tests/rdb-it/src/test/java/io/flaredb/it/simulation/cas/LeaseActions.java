@@ -74,7 +74,7 @@ final class LeaseActions {
             return read(client, live());
         }
         return grant(
-                client, world.chance(0.1) ? LONG_TTL_MILLIS : world.between(1_000, maxTtlMillis));
+                client, world.chance(0.25) ? LONG_TTL_MILLIS : world.between(1_000, maxTtlMillis));
     }
 
     CompletableFuture<LeaseHistory> grant(SimulatedClient client, long ttlMillis) {
@@ -107,7 +107,7 @@ final class LeaseActions {
                             chosen.get(i).onEnded("a renewal");
                         } else {
                             world.reached("lease renewed");
-                            chosen.get(i).onAlive(sentNanos, chosen.get(i).ttlMillis, "renewal");
+                            chosen.get(i).onRenewed(sentNanos);
                             onExtended.accept(client, chosen.get(i));
                         }
                     }

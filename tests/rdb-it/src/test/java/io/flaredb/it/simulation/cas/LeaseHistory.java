@@ -6,6 +6,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.proto.kv.LeaseStatus;
 import java.nio.charset.StandardCharsets;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 
 /** The facts that clients have learned about one lease. A contradiction fails the run. */
 final class LeaseHistory {
@@ -14,6 +16,10 @@ final class LeaseHistory {
     final Bytes id;
     final long ttlMillis;
     private final World world;
+
+    /** The deadline that the grant and the renewals had promised by each time. */
+    private final NavigableMap<Long, Long> promises = new TreeMap<>();
+
     private long guaranteedUntilNanos;
     private boolean revocationSent;
     private boolean revoked;
@@ -26,6 +32,14 @@ final class LeaseHistory {
         this.id = id;
         this.ttlMillis = ttlMillis;
         this.guaranteedUntilNanos = grantSentNanos + ttlMillis * MILLISECOND;
+        promises.put(world.nowNanos(), guaranteedUntilNanos);
+    }
+
+    void onRenewed(long sentNanos) {
+        promises.put(
+                world.nowNanos(),
+                Math.max(promises.lastEntry().getValue(), sentNanos + ttlMillis * MILLISECOND));
+        onAlive(sentNanos, ttlMillis, "renewal");
     }
 
     /** Records that a request found the lease, with a time that remains from its sending. */
@@ -46,7 +60,17 @@ final class LeaseHistory {
         } else if (status.getTtlMs() != ttlMillis) {
             fail("has a TTL of " + status.getTtlMs() + " ms instead of " + ttlMillis);
         } else {
+            checkRemaining(sentNanos, status.getRemainingMs());
             onAlive(sentNanos, status.getRemainingMs(), "read");
+        }
+    }
+
+    /** Finds a deadline that has moved, even if the lease is renewed or outlives the run. */
+    private void checkRemaining(long sentNanos, long remainingMillis) {
+        long promisedMillis =
+                (promises.floorEntry(sentNanos).getValue() - world.nowNanos()) / MILLISECOND;
+        if (remainingMillis < promisedMillis) {
+            fail("has %d ms left instead of %d ms".formatted(remainingMillis, promisedMillis));
         }
     }
 

@@ -6,8 +6,10 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.it.simulation.world.Step;
 import io.flaredb.it.simulation.world.World;
+import io.flaredb.server.region.RegionPeer;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
@@ -48,15 +50,19 @@ final class Episode {
         this.focus = focus;
         this.initial =
                 cluster.latestLeaders().stream()
-                        .filter(each ->
-                                each.id().equals(focus.region())
-                                        || focus.stores().contains(cluster.storeOf(each)))
+                        .filter(each -> each.id().equals(focus.region()) || isOnFocus(each))
+                        .sorted(Comparator.comparing(each -> !each.id().equals(focus.region())))
                         .map(Layout::of)
                         .toList();
         this.held = new HeldSteps(world, focus.stores(), next);
         this.endNanos = world.nowNanos() + MAX_NANOS;
         this.maxWaitNanos = world.between(20 * MILLISECOND, 4 * SECOND);
         world.reached("episode");
+    }
+
+    private boolean isOnFocus(RegionPeer leader) {
+        return focus.stores().stream()
+                .anyMatch(store -> Layout.storesOf(leader).contains(store.id()));
     }
 
     Focus focus() {

@@ -30,10 +30,12 @@ final class HeldSteps {
     HeldSteps(World world, List<SimulatedStore> stores, Step.@Nullable Kind required) {
         this.world = world;
         this.hosts = stores.stream().map(each -> each.process().host()).toList();
+        boolean holdsMany = world.chance(0.7); // with few held steps, more commands succeed
         for (Step.Type type : Step.Type.values()) {
-            shares.put(type, chooseShare(type));
+            shares.put(type, holdsMany ? chooseShare(type) : 0);
         }
-        if (world.chance(0.2)) { // every decision of a store depends on its applied state
+        if (world.chance(
+                holdsMany ? 0.15 : 0.6)) { // every decision of a store depends on its applied state
             stages.put(APPLY, Stage.LAST);
         }
         if (required != null) {

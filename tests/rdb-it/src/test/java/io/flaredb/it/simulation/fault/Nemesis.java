@@ -72,9 +72,13 @@ public final class Nemesis {
         world.trace("faults", swarm + ", crashes at " + hitsUntilCrash);
         double stallProbability = world.chance(0.5) ? world.between(1, 100) / 20_000.0 : 0;
         double lossProbability = world.chance(0.5) ? world.between(1, 100) / 2_000.0 : 0;
+        double burstShare = swarm.theme().commandShare * world.pick(List.of(0.0, 0.3, 1.0));
         operator.start();
         while (condition.getAsBoolean() && world.violation() == null) {
             setNoise(stallProbability, lossProbability, true);
+            if (world.chance(burstShare)) {
+                runCommands();
+            }
             Episode episode = awaitTrigger();
             if (episode != null) {
                 episode.run(swarm.narrow(world), () -> true);
@@ -95,6 +99,22 @@ public final class Nemesis {
         world.setStallProbability(stallProbability);
         cluster.network.setFaultProbability(lossProbability);
         crashesAtFailPoints = crashes;
+    }
+
+    /**
+     * Runs commands among the clients' requests. In an episode most of them stall or fail, but some
+     * states arise only after many have succeeded.
+     */
+    private void runCommands() {
+        Swarm narrow = swarm.narrow(world);
+        for (long i = world.between(1, 12); i > 0; i--) {
+            world.wakeClients();
+            world.run(world.between(MILLISECOND, 50 * MILLISECOND));
+            CompletableFuture<?> command =
+                    operator.issue(narrow.pickCommand(world), Focus.none(cluster));
+            world.runWhile(SECOND, () -> !command.isDone());
+        }
+        operator.abandonLayout();
     }
 
     /** Causes some work and waits for a step of it. Returns null if the episode has already run. */

@@ -18,6 +18,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -192,6 +193,10 @@ final class SimulatedOperator {
         List<Long> current = Layout.storesOf(leader);
         List<Long> stores = new ArrayList<>(current);
         Collections.shuffle(stores, world.random());
+        if (world.chance(0.7)) { // an operator replaces the stores that misbehave first
+            List<Long> faulty = focus.stores().stream().map(SimulatedStore::id).toList();
+            stores.sort(Comparator.comparing(faulty::contains));
+        }
         int size =
                 world.chance(0.8)
                         ? cluster.pd.state().config().getReplicas()
