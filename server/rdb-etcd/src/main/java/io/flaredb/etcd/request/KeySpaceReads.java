@@ -325,9 +325,18 @@ final class KeySpaceReads {
         return new MvccReader(storage, layout).state(versionBase(region));
     }
 
-    /** Must be read before the data. With a later base, old data would get the new revision. */
     private long versionBase(RegionPeer region) {
         return engine.applyState(region.id()).versionBase();
+    }
+
+    /**
+     * Throws if the version base has changed while the data was read. A restore or an unsafe
+     * recovery could otherwise give the data a revision that belongs to other data.
+     */
+    static void checkVersionBase(StorageEngine engine, RegionPeer region, long before) {
+        if (engine.applyState(region.id()).versionBase() != before) {
+            throw RegionErrors.serverIsBusy();
+        }
     }
 
     private ByteString run(
@@ -337,6 +346,7 @@ final class KeySpaceReads {
             RegionPeer region,
             ReadProgress progress) {
         KeySpaceState state = new MvccReader(storage, layout).state(versionBase);
+        checkVersionBase(engine, region, versionBase);
         try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
             if (PendingRevision.isUndecided(state)

@@ -11,6 +11,7 @@ import io.flaredb.etcd.proto.SnapshotPage;
 import io.flaredb.etcd.proto.SnapshotStep;
 import io.flaredb.etcd.snapshot.SnapshotPages;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.extension.ExtensionCall;
 import io.flaredb.server.extension.ExtensionOperation;
@@ -21,11 +22,11 @@ import io.flaredb.storage.engine.PinnedView;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Serves the pages of snapshot files from pinned views of this store. Writes, lease expiry and
@@ -35,15 +36,14 @@ final class SnapshotViews {
     private static final int MAX_VIEWS = 64;
 
     /** Releases the view of a node that has failed, or that now reads from another leader. */
-    private static final Duration IDLE_CHECK_INTERVAL = Duration.ofMinutes(1);
+    private static final Duration MAX_IDLE_TIME = Duration.ofMinutes(1);
 
     private static final Permissions READ_ALL =
             new Permissions(
                     false,
                     List.of(new KeyPermission(KeyAccess.READ, KeyRange.startingWith(Bytes.EMPTY))));
 
-    private record View(
-            long id, long callId, PinnedView data, KeySpaceState state, AtomicBoolean wasUsed) {}
+    private record View(PinnedView data, KeySpaceState state, AtomicLong lastUseNanos) {}
 
     private final Map<Long, View> views = new ConcurrentHashMap<>();
 
@@ -58,11 +58,9 @@ final class SnapshotViews {
                     var response = KeySpaceResponse.newBuilder();
                     try {
                         switch (step.getStepCase()) {
-                            case OPEN ->
-                                    describe(
-                                            open(engine, region, layout, step.getOpen()), response);
+                            case OPEN -> open(engine, region, layout, response);
                             case CHANGES_FROM, REMAINING_FROM, LEASES_FROM ->
-                                    response.setSnapshotPage(read(layout, step, progress));
+                                    response.setSnapshotPage(read(region, layout, step, progress));
                             case CLOSE -> close(step.getViewId());
                             case AUTHORIZE, STEP_NOT_SET -> {}
                         }
@@ -75,51 +73,46 @@ final class SnapshotViews {
                 });
     }
 
-    /** A response can be lost, so a repeated request gets the view that its call already has. */
-    private synchronized View open(
-            StorageEngine engine, RegionPeer region, KeySpaceLayout layout, long callId) {
-        for (View view : views.values()) {
-            if (view.callId() == callId) {
-                return view;
-            }
-        }
-        if (views.size() >= MAX_VIEWS) {
-            throw EtcdException.limitExceeded(
-                    "the store is reading %d snapshots, which is the maximum".formatted(MAX_VIEWS));
+    private synchronized void open(
+            StorageEngine engine,
+            RegionPeer region,
+            KeySpaceLayout layout,
+            KeySpaceResponse.Builder response) {
+        if (views.size() >= MAX_VIEWS) { // nobody reads a view whose response was lost
+            views.entrySet().stream()
+                    .min(Comparator.comparingLong(each -> each.getValue().lastUseNanos().get()))
+                    .ifPresent(oldest -> close(oldest.getKey()));
         }
         if (region.isReplaying()) {
             throw new EtcdException(
                     Status.ABORTED.withDescription(
                             "flaredb: the replica is replaying its log after a restart; repeat the call"));
         }
-        long versionBase = engine.applyState(region.id()).versionBase(); // not later than the data
+        long versionBase = engine.applyState(region.id()).versionBase();
         PinnedView data = engine.pin();
         try {
             KeySpaceState state = new MvccReader(data.extensions(), layout).state(versionBase);
+            KeySpaceReads.checkVersionBase(engine, region, versionBase);
             MvccReader.checkNotImporting(state);
             long id = region.scheduler().random().nextLong();
-            View view = new View(id, callId, data, state, new AtomicBoolean(true));
-            views.put(id, view);
-            closeWhenIdle(id, region.scheduler().delayedExecutor(IDLE_CHECK_INTERVAL));
-            return view;
+            views.put(id, new View(data, state, new AtomicLong(region.scheduler().nanoTime())));
+            closeWhenIdle(id, region.scheduler());
+            response.setRevision(state.getRevision())
+                    .getSnapshotPageBuilder()
+                    .getNextBuilder()
+                    .setViewId(id)
+                    .setChangesFrom(0);
         } catch (RuntimeException e) {
             data.close();
             throw e;
         }
     }
 
-    private static void describe(View view, KeySpaceResponse.Builder response) {
-        response.setRevision(view.state().getRevision())
-                .getSnapshotPageBuilder()
-                .getNextBuilder()
-                .setViewId(view.id())
-                .setChangesFrom(0);
-    }
-
-    private void closeWhenIdle(long id, Executor nextCheck) {
+    private void closeWhenIdle(long id, TaskScheduler scheduler) {
         View view = views.get(id);
-        if (view != null && view.wasUsed().getAndSet(false)) {
-            nextCheck.execute(() -> closeWhenIdle(id, nextCheck));
+        if (view != null
+                && scheduler.nanoTime() - view.lastUseNanos().get() < MAX_IDLE_TIME.toNanos()) {
+            scheduler.delayedExecutor(MAX_IDLE_TIME).execute(() -> closeWhenIdle(id, scheduler));
         } else {
             close(id);
         }
@@ -133,12 +126,12 @@ final class SnapshotViews {
     }
 
     private SnapshotPage.Builder read(
-            KeySpaceLayout layout, SnapshotStep step, ReadProgress progress) {
+            RegionPeer region, KeySpaceLayout layout, SnapshotStep step, ReadProgress progress) {
         View view = views.get(step.getViewId());
         if (view == null) {
             throw viewLost();
         }
-        view.wasUsed().set(true);
+        view.lastUseNanos().set(region.scheduler().nanoTime());
         return new SnapshotPages(view.data().extensions(), layout, view.state(), progress::advance)
                 .read(step);
     }

@@ -103,7 +103,7 @@ public final class EtcdSnapshotSender
                 files.acquire();
                 try (FileChannel file = newFile(storage)) {
                     spooler.authorize(() -> caller); // the wait may have outlasted the permission
-                    long revision = spooler.writeTo(file, keySpace.scheduler().random().nextLong());
+                    long revision = spooler.writeTo(file);
                     arguments += " revision=" + revision;
                     sendFile(file, keySpace.header(revision));
                 } finally {

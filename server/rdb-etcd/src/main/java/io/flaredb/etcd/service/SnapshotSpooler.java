@@ -44,15 +44,11 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
                 await(send(localReplica, SnapshotStep.newBuilder().setAuthorize(true), caller));
     }
 
-    /**
-     * Writes the database without its hash, and returns its revision.
-     *
-     * @param callId a random number that no other call uses
-     */
-    long writeTo(FileChannel file, long callId) throws IOException, InterruptedException {
+    /** Writes the database without its hash, and returns its revision. */
+    long writeTo(FileChannel file) throws IOException, InterruptedException {
         for (int attempt = 1; ; attempt++) {
             try {
-                return attempt(file.truncate(0), callId);
+                return attempt(file.truncate(0));
             } catch (EtcdException e) {
                 // Opening a view may time out during an election.
                 boolean isTransient =
@@ -65,17 +61,17 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
         }
     }
 
-    private long attempt(FileChannel file, long callId) throws IOException, InterruptedException {
+    private long attempt(FileChannel file) throws IOException, InterruptedException {
         Route route = leader;
         KeySpaceResponse view;
         try {
-            view = open(route, callId);
+            view = open(route);
         } catch (EtcdException e) {
             if (!EtcdError.NO_LEADER.isCauseOf(e)) {
                 throw e;
             }
             route = localReplica; // as in etcd, a survivor of a lost quorum can save its data
-            view = open(route, callId);
+            view = open(route);
             LOG.warn(
                     "an etcd snapshot found no leader; its revision {} may be outdated",
                     view.getRevision());
@@ -99,9 +95,9 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
     }
 
     /** Ignores interrupts, because a cancelled call must learn which view to close. */
-    private static KeySpaceResponse open(Route route, long callId) {
+    private static KeySpaceResponse open(Route route) {
         try {
-            return send(route, SnapshotStep.newBuilder().setOpen(callId), KeySpaceClient.AS_NODE)
+            return send(route, SnapshotStep.newBuilder().setOpen(true), KeySpaceClient.AS_NODE)
                     .join();
         } catch (CompletionException e) {
             throw new EtcdException(Status.fromThrowable(e));

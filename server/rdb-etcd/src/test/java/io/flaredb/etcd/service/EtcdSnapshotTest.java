@@ -50,7 +50,6 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")
 class EtcdSnapshotTest {
-    private final AtomicInteger callIds = new AtomicInteger();
     private Path directory;
     private TestKeySpace space;
     private KeySpaceClient client;
@@ -127,7 +126,7 @@ class EtcdSnapshotTest {
     }
 
     @Test
-    void retriesWhoseResponsesAreLostDoNotUseUpTheViews() throws Exception {
+    void viewsWhoseResponsesWereLostDoNotBlockASnapshot() throws Exception {
         Path file =
                 spool((request, context) -> {
                     for (int i = 0; i < 100 && request.getSnapshotStep().hasOpen(); i++) {
@@ -206,8 +205,7 @@ class EtcdSnapshotTest {
         Path path = Files.createTempFile(directory, null, null);
         try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
             var unused =
-                    new SnapshotSpooler(leader, client::readReplica, unused2 -> {})
-                            .writeTo(file, callIds.incrementAndGet());
+                    new SnapshotSpooler(leader, client::readReplica, unused2 -> {}).writeTo(file);
         }
         return Files.write(
                 path,
