@@ -312,7 +312,7 @@ public final class JRaftGroup<R> implements RaftGroup<R>, ExportableReplica {
                     public void run(Status status, long index, byte[] context) {
                         if (!status.isOk()) {
                             read.completeExceptionally(statusMapper.of(status));
-                        } else if (!leader.equals(self) && isElected()) {
+                        } else if (!leader.equals(self) && (isElected() || node == null)) {
                             // This replica may have responded itself, without the check above.
                             read.completeExceptionally(new NotLeaderException(null));
                         } else {
