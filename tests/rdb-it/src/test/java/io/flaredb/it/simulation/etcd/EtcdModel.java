@@ -16,6 +16,7 @@ import io.flaredb.etcd.proto.Retention;
 import io.flaredb.it.simulation.world.World;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.IntSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -42,6 +43,7 @@ final class EtcdModel {
     private final List<ModelState> states = new ArrayList<>(List.of(ModelState.INITIAL));
     private final List<Execution> executions = new ArrayList<>();
     private ModelState state = ModelState.INITIAL;
+    private IntSupplier visibleStates = states::size;
     private long regionTimeMillis;
 
     EtcdModel(World world) {
@@ -57,7 +59,17 @@ final class EtcdModel {
     }
 
     Mark mark() {
-        return new Mark(states.size(), executions.size(), state, world.nowNanos());
+        int visible = visibleStates.getAsInt();
+        return new Mark(visible, executions.size(), states.get(visible - 1), world.nowNanos());
+    }
+
+    int stateCount() {
+        return states.size();
+    }
+
+    /** Sets the source of the number of states that a linearizable read must reflect. */
+    void setVisibleStates(IntSupplier value) {
+        visibleStates = value;
     }
 
     /** Returns the states at which a linearizable read may take effect, the newest first. */

@@ -15,18 +15,21 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.it.simulation.cluster.SimulatedStore;
+import io.flaredb.it.simulation.raft.SimulatedGroup;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.StateMachineExtension;
+import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionBounds;
 import io.flaredb.storage.meta.RegionVariable;
 import java.util.HashMap;
-import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * The real state machine with the limits of a seed. It passes each command of the log to the model
@@ -45,7 +48,11 @@ final class ObservedStateMachine implements StateMachineExtension {
     private final EtcdStateMachine real;
     private final Runnable onPending;
     private final long maxStepNanos;
-    private final Set<Position> executed = new HashSet<>();
+
+    /** The number of the model's states after each command. */
+    private final Map<Position, Integer> statesAfter = new HashMap<>();
+
+    private final Map<SimulatedStore, Integer> statesByStore = new HashMap<>();
     private long pendingSinceMillis;
 
     /**
@@ -72,6 +79,33 @@ final class ObservedStateMachine implements StateMachineExtension {
                         normal.leases());
         world.trace("model", limits.toString());
         this.real = new EtcdStateMachine(limits);
+        model.setVisibleStates(this::countVisibleStates);
+    }
+
+    /**
+     * An only voter reads what it has applied, although a joining or leaving replica may be ahead.
+     * No write has been acknowledged beyond that.
+     */
+    private int countVisibleStates() {
+        return cluster.leaders().stream()
+                .filter(leader -> leader.range().contains(EtcdPort.NAMESPACE.prefix()))
+                .filter(ObservedStateMachine::mayReadLocally)
+                .map(leader -> statesByStore.getOrDefault(cluster.storeOf(leader), 1))
+                .findFirst()
+                .orElse(model.stateCount());
+    }
+
+    /** Returns whether a leader reads without a quorum, or is about to. */
+    private static boolean mayReadLocally(RegionPeer leader) {
+        return SimulatedCluster.groupOf(leader)
+                .filter(SimulatedGroup::isElected)
+                .filter(group ->
+                        group.canReadLocally() || group.voterSets().contains(List.of(group.self())))
+                .isPresent();
+    }
+
+    private Stream<SimulatedStore> runningStore() {
+        return cluster.stores.stream().filter(store -> store.isUp() && store.process().isRunning());
     }
 
     @Override
@@ -94,9 +128,12 @@ final class ObservedStateMachine implements StateMachineExtension {
             public CommandResult.Opaque execute(long index, Command.Extension command) {
                 CommandResult.Opaque result = executor.execute(index, command);
                 int ordinal = commandsByIndex.merge(index, 1, Integer::sum);
-                if (executed.add(new Position(batch.applyState().bounds(), index, ordinal))) {
+                var position = new Position(batch.applyState().bounds(), index, ordinal);
+                if (!statesAfter.containsKey(position)) {
                     onFirstExecution(batch, command, result);
                 }
+                int states = statesAfter.computeIfAbsent(position, unused -> model.stateCount());
+                runningStore().forEach(store -> statesByStore.merge(store, states, Math::max));
                 return result;
             }
 
@@ -146,9 +183,7 @@ final class ObservedStateMachine implements StateMachineExtension {
             world.reached("etcd write overtakes a pending one");
         }
         if (isNew || request.hasDueWork()) {
-            cluster.stores.stream()
-                    .filter(store -> store.isUp() && store.process().isRunning())
-                    .forEach(store -> delayNextStep(store.process()));
+            runningStore().forEach(store -> delayNextStep(store.process()));
         }
     }
 

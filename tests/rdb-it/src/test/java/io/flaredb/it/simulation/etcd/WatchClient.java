@@ -116,7 +116,7 @@ final class WatchClient {
             } else if (world.chance(stallShare)) {
                 call.stall(world.between(10 * MILLISECOND, 8 * SECOND));
             } else if (world.chance(0.4)) {
-                progressRequests.add(model.state().revision());
+                progressRequests.add(model.mark().state().revision());
                 isProgressDue = !byId.isEmpty() && cancelling.isEmpty();
                 send(
                         WatchRequest.newBuilder()
