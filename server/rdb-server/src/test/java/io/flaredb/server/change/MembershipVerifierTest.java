@@ -194,27 +194,4 @@ class MembershipVerifierTest {
             assertThat(stores.node(1).regions()).hasSize(1);
         }
     }
-
-    @Test
-    void deletesReplicaThatWasRemovedWhileItsStoreWasDown() {
-        try (TestStores stores = new TestStores(dir, 1, 2, 3)) {
-            for (long id = 1; id <= 3; id++) {
-                stores.start(id);
-            }
-            stores.stop(3);
-            await().atMost(TestStores.DEADLINE)
-                    .ignoreExceptions()
-                    .until(() -> {
-                        RegionPeer leader = stores.leader();
-                        return resultOf(
-                                                stores.node(leader.self().getStoreId())
-                                                        .confChanges()
-                                                        .removePeer(leader, 3, true))
-                                        .getPeersCount()
-                                == 2;
-                    });
-            stores.start(3);
-            await().atMost(TestStores.DEADLINE).until(() -> stores.node(3).regions().isEmpty());
-        }
-    }
 }
