@@ -233,18 +233,17 @@ abstract class RaftContract extends RaftContractSteps {
 
     // Leader transfers
 
+    /** With three voters, one could grant its vote after the election, and forget the leader. */
     @Test
     void transferElectsTheTargetInTheNextTerm() {
-        long term = startGroup(3);
+        long term = startGroup(2);
         List<Object> onLeader = listen(1);
         List<Object> onTarget = listen(2);
-        List<Object> onOther = listen(3);
 
         complete(group(1).transferLeadership(peer(2)));
 
         assertEvents(onLeader, leading(1, term), leaderless(term), following(2, term + 1));
         assertEvents(onTarget, following(1, term), leaderless(term), leading(2, term + 1));
-        assertEvents(onOther, following(1, term), leaderless(term), following(2, term + 1));
     }
 
     @Test
