@@ -39,7 +39,10 @@ record LivenessChecker(SimulatedCluster cluster) {
         });
     }
 
-    /** The voter with the most recent log can win if its configuration has a quorum. */
+    /**
+     * The voter with the most recent log can win if its configuration has a quorum. A removed
+     * replica may know a later configuration, which needs a quorum too.
+     */
     private static boolean lacksLeaderDespiteQuorum(RegionPeer replica, List<RegionPeer> live) {
         List<SimulatedGroup<?>> groups =
                 live.stream()
@@ -48,15 +51,23 @@ record LivenessChecker(SimulatedCluster cluster) {
                         .filter(SimulatedGroup::isConnected)
                         .toList();
         List<RaftPeer> peers = groups.stream().map(SimulatedGroup::self).toList();
-        return groups.stream().noneMatch(SimulatedGroup::isElected)
-                && groups.stream()
+        List<SimulatedGroup<?>> voters =
+                groups.stream()
                         .filter(group ->
                                 group.voterSets().stream()
                                         .anyMatch(each -> each.contains(group.self())))
-                        .max(Comparator.comparing(SimulatedGroup::lastEntry))
-                        .filter(best ->
-                                best.voterSets().stream().allMatch(each -> isQuorum(peers, each)))
-                        .isPresent();
+                        .toList();
+        return groups.stream().noneMatch(SimulatedGroup::isElected)
+                && latestHasQuorum(voters, peers)
+                && latestHasQuorum(groups, peers);
+    }
+
+    private static boolean latestHasQuorum(List<SimulatedGroup<?>> groups, List<RaftPeer> peers) {
+        return groups.stream()
+                .max(Comparator.comparing(SimulatedGroup::lastEntry))
+                .filter(latest ->
+                        latest.voterSets().stream().allMatch(each -> isQuorum(peers, each)))
+                .isPresent();
     }
 
     private static boolean isQuorum(List<RaftPeer> peers, List<RaftPeer> voters) {
