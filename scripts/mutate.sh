@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Measures how fast the simulation finds known bugs; see docs/development/simulation.md.
 #
-# Usage: scripts/mutate.sh [--seed N] [--minutes M | --replay] [MUTATION...]
+# Usage: scripts/mutate.sh [--seed N] [--minutes M] [MUTATION...]
+#        scripts/mutate.sh --seed N --replay [MUTATION...]
 #
 #   MUTATION     the name of a patch in tests/rdb-it/mutations, or the path of another patch (default: all in that
-#                directory). The patch is applied to copies of the sources.
+#                directory). The patch is applied to copies of the sources, which must not contain its changes.
 #   --seed N     the first seed (default: a new seed)
 #   --minutes M  the limit for each mutation (default: 10)
 #   --replay     instead replays seed N with each mutation, and prints its trace
@@ -22,7 +23,7 @@ cd "${script%/*}/.."
 . scripts/simulation-jvm.sh
 
 readonly mutations=$PWD/tests/rdb-it/mutations
-seed=$(($(date +%s) * 1000)) minutes=10 is_replay='' patches=()
+seed='' minutes='' is_replay='' patches=()
 
 while [ $# -gt 0 ]; do
     case $1 in
@@ -37,12 +38,17 @@ while [ $# -gt 0 ]; do
                 */* | *.patch) file=$caller/$1 ;;
                 *) file=$mutations/$1.patch ;;
             esac
-            [ -f "$file" ] || usage_error "there is no mutation $file"
+            [ -s "$file" ] ||
+                usage_error "$file is missing or empty; give the path of a patch, or a mutation's name without .patch"
             patches+=("$file")
             ;;
     esac
     shift
 done
+if [ -n "$is_replay" ] && { [ -z "$seed" ] || [ -n "$minutes" ]; }; then
+    usage_error "--replay needs --seed, and takes no --minutes"
+fi
+: "${seed:=$(($(date +%s) * 1000))}" "${minutes:=10}"
 [ ${#patches[@]} -gt 0 ] || patches=("$mutations"/*.patch)
 
 work=$(mktemp -d)
@@ -79,10 +85,13 @@ status=0
 for patch in "${patches[@]}"; do
     name=$(basename "$patch" .patch)
     if ! compile_mutation "$patch" >&2; then
-        echo "$name: the patch does not apply or compile; update it"
+        echo "$name: the patch does not apply or compile; update it, or revert its changes in the sources"
         status=3
     elif [ -n "$is_replay" ]; then
-        (exec_simulation "$work/classes:$classpath" replay "$seed") && status=$((status ? status : 1))
+        if (exec_simulation "$work/classes:$classpath" replay "$seed"); then
+            echo "$name: MISSED by seed $seed"
+            status=$((status ? status : 1))
+        fi
     else
         printf '%s: ' "$name"
         search || status=$((status ? status : 1))

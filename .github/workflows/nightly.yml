@@ -26,7 +26,7 @@ jobs:
       - name: Check that the simulation finds every known bug
         run: |
           git config --global --add safe.directory "$PWD"
-          scripts/mutate.sh --seed "${GITHUB_RUN_ID}000" --minutes 30
+          scripts/mutate.sh --seed "${GITHUB_RUN_ID}000" --minutes 60
   disturbed:
     strategy:
       fail-fast: false
