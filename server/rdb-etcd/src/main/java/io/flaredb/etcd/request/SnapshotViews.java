@@ -78,7 +78,7 @@ final class SnapshotViews {
             RegionPeer region,
             KeySpaceLayout layout,
             KeySpaceResponse.Builder response) {
-        if (views.size() >= MAX_VIEWS) { // nobody reads a view whose response was lost
+        if (views.size() >= MAX_VIEWS) { // no node reads a view whose response was lost
             views.entrySet().stream()
                     .min(Comparator.comparingLong(each -> each.getValue().lastUseNanos().get()))
                     .ifPresent(oldest -> close(oldest.getKey()));
