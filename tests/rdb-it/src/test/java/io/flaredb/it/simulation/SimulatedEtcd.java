@@ -52,6 +52,11 @@ final class SimulatedEtcd extends SimulatedWorkload {
     }
 
     @Override
+    long progress() {
+        return etcd.sweptRevision();
+    }
+
+    @Override
     CompletableFuture<?> read(SimulatedClient client, String key) {
         return etcd.readFinally(utf8(key));
     }

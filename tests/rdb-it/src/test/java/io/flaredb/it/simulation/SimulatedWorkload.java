@@ -15,6 +15,7 @@ import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
@@ -103,8 +104,23 @@ abstract class SimulatedWorkload {
         return List.of();
     }
 
+    /** Returns a number that rises during work that tiny limits can make last for many minutes. */
+    long progress() {
+        return 0;
+    }
+
+    /** Describes the operations in flight and the {@linkplain #pending pending} work. */
+    final List<String> unfinished() {
+        List<String> unfinished = new ArrayList<>(pending());
+        if (active > 0) {
+            unfinished.add(
+                    "%d operations of %s have no response".formatted(active, process.host()));
+        }
+        return unfinished;
+    }
+
     final boolean isIdle() {
-        return active == 0 && pending().isEmpty();
+        return unfinished().isEmpty();
     }
 
     final void startFinalReads() {

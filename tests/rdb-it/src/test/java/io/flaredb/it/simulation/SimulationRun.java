@@ -151,8 +151,10 @@ final class SimulationRun {
     static void awaitConvergence(SimulatedCluster cluster, List<SimulatedWorkload> workloads) {
         Convergence convergence = new Convergence(cluster);
         World world = cluster.world;
-        for (int i = 0; i < RECOVERY_SECONDS; i++) {
+        for (int stalledSeconds = 0; stalledSeconds < RECOVERY_SECONDS; ) {
+            long before = progressOf(workloads);
             world.run(SECOND);
+            stalledSeconds = progressOf(workloads) > before ? 0 : stalledSeconds + 1;
             if (world.violation() != null) {
                 return;
             }
@@ -163,11 +165,12 @@ final class SimulationRun {
             }
         }
         cluster.traceReplicas();
-        workloads.forEach(each -> each.pending().forEach(each::trace));
-        world.fail(
-                "no recovery within "
-                        + RECOVERY_SECONDS
-                        + " s: "
-                        + String.join("; ", convergence.pending()));
+        List<String> pending = new ArrayList<>(convergence.pending());
+        workloads.forEach(each -> pending.addAll(each.unfinished()));
+        world.fail("no recovery within " + RECOVERY_SECONDS + " s: " + String.join("; ", pending));
+    }
+
+    private static long progressOf(List<SimulatedWorkload> workloads) {
+        return workloads.stream().mapToLong(SimulatedWorkload::progress).sum();
     }
 }

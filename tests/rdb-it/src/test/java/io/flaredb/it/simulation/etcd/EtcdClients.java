@@ -48,7 +48,8 @@ public final class EtcdClients {
                 .newReservation()
                 .add(-LargeRequestMemory.OF_PROCESS.usedBytes());
         model = new EtcdModel(world);
-        var stateMachine = new ObservedStateMachine(cluster, model, this::onPendingWrite);
+        var stateMachine =
+                new ObservedStateMachine(cluster, model, keys.size(), this::onPendingWrite);
         ExtensionExecutors.INTERCEPTOR.set(unused -> stateMachine);
         endpoints = new EtcdEndpoints(cluster);
         boolean usesLeases = world.chance(0.6);
@@ -259,6 +260,11 @@ public final class EtcdClients {
             pending.add("an etcd snapshot has not ended");
         }
         return pending;
+    }
+
+    /** Returns how far the compacted history is deleted. A physical compaction waits for that. */
+    public long sweptRevision() {
+        return model.sweptRevision();
     }
 
     /** Checks what only the complete history shows. */

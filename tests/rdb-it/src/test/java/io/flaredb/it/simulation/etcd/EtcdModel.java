@@ -45,6 +45,7 @@ final class EtcdModel {
     private ModelState state = ModelState.INITIAL;
     private IntSupplier visibleStates = states::size;
     private long regionTimeMillis;
+    private long sweptRevision;
 
     EtcdModel(World world) {
         this.world = world;
@@ -61,6 +62,10 @@ final class EtcdModel {
     Mark mark() {
         int visible = visibleStates.getAsInt();
         return new Mark(visible, executions.size(), states.get(visible - 1), world.nowNanos());
+    }
+
+    long sweptRevision() {
+        return sweptRevision;
     }
 
     int stateCount() {
@@ -104,6 +109,7 @@ final class EtcdModel {
             KeySpaceState stored,
             Predicate<Long> isLive) {
         regionTimeMillis = regionMillis;
+        sweptRevision = Math.max(sweptRevision, stored.getSweepRevision());
         switch (command.getRequestCase()) {
             case PUT -> write(command.getPut(), stored);
             case DELETE_RANGE -> write(command.getDeleteRange(), stored);

@@ -58,7 +58,7 @@ final class ObservedStateMachine implements StateMachineExtension {
     /**
      * @param onPending is called when a write starts to be pending
      */
-    ObservedStateMachine(SimulatedCluster cluster, EtcdModel model, Runnable onPending) {
+    ObservedStateMachine(SimulatedCluster cluster, EtcdModel model, int keys, Runnable onPending) {
         this.cluster = cluster;
         this.world = cluster.world;
         this.onPending = onPending;
@@ -67,6 +67,7 @@ final class ObservedStateMachine implements StateMachineExtension {
         ApplyLimits normal = ApplyLimits.DEFAULT;
         // The deletion of one key costs about 1,000 bytes.
         boolean hasSmallWrites = world.chance(0.7);
+        int minSweepChanges = 1 + keys / 10; // a sweep makes about 10 steps per second
         ApplyLimits limits =
                 new ApplyLimits(
                         world.chance(0.8) ? world.between(300, 3_000) : normal.changedBytes(),
@@ -74,7 +75,11 @@ final class ObservedStateMachine implements StateMachineExtension {
                         hasSmallWrites ? (int) world.between(300, 6_000) : normal.commandBytes(),
                         hasSmallWrites ? (int) world.between(10, 3_000) : normal.sharedBytes(),
                         (int) world.limit(100, 20_000, normal.responseReadBytes()),
-                        (int) world.limit(1, 20, normal.sweepChanges()),
+                        (int)
+                                world.limit(
+                                        minSweepChanges,
+                                        20L * minSweepChanges,
+                                        normal.sweepChanges()),
                         world.chance(0.9) ? (int) world.between(100, 4_000) : normal.stepBytes(),
                         normal.leases());
         world.trace("model", limits.toString());

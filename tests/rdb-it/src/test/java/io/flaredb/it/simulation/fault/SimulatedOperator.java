@@ -193,10 +193,10 @@ final class SimulatedOperator {
         List<Long> current = Layout.storesOf(leader);
         List<Long> stores = new ArrayList<>(current);
         Collections.shuffle(stores, world.random());
-        if (world.chance(0.7)) { // an operator replaces the stores that misbehave first
-            List<Long> faulty = focus.stores().stream().map(SimulatedStore::id).toList();
-            stores.sort(Comparator.comparing(faulty::contains));
-        }
+        // The stores of the focus then miss either their own removal or that of the others.
+        List<Long> faulty = focus.stores().stream().map(SimulatedStore::id).toList();
+        boolean removesFaulty = world.chance(0.4);
+        stores.sort(Comparator.comparing(store -> faulty.contains(store) == removesFaulty));
         int size =
                 world.chance(0.8)
                         ? cluster.pd.state().config().getReplicas()
