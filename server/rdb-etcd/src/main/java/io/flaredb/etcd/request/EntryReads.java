@@ -131,7 +131,8 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                             namespace,
                             replayRevision == 0
                                     ? state.getCompactRevision()
-                                    : Math.min(replayRevision, state.getCompactRevision()));
+                                    : Math.min(replayRevision, state.getCompactRevision()),
+                            region.scheduler().nanoTime());
                     OptionalLong needed = OptionalLong.empty();
                     try {
                         KeySpaceResponse.Builder response =
@@ -148,7 +149,12 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                         return response;
                     } finally {
                         needed.ifPresentOrElse(
-                                revision -> holds.hold(id, namespace, revision),
+                                revision ->
+                                        holds.hold(
+                                                id,
+                                                namespace,
+                                                revision,
+                                                region.scheduler().nanoTime()),
                                 () -> holds.release(id));
                     }
                 });
@@ -180,7 +186,11 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                             state.getSweepRevision(),
                             state.getRevision() - (before.ordinal() > 0 ? 1 : 0));
                     HistoryHolds.of(storage, region.scheduler())
-                            .hold(hold.getId(), reader.layout().namespace(), hold.getRevision());
+                            .hold(
+                                    hold.getId(),
+                                    reader.layout().namespace(),
+                                    hold.getRevision(),
+                                    region.scheduler().nanoTime());
                     int pageBytes = RangeQuery.pageBytesOf(list.getRange());
                     responseBytes.accept(pageBytes);
                     List<KeyValue> entries =

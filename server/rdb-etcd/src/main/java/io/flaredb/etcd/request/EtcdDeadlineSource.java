@@ -134,7 +134,8 @@ record EtcdDeadlineSource(ExtensionStorage storage) implements DeadlineSource {
                 due.setSweep(true)
                         .setHeldRevision(
                                 HistoryHolds.of(storage, region.scheduler())
-                                        .oldestRevision(layout.namespace()));
+                                        .oldestRevision(
+                                                layout.namespace(), region.scheduler().nanoTime()));
             }
         }
         List<RaftCommand.ClientCommand> parts = new ArrayList<>();

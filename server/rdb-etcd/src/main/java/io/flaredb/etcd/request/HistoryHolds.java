@@ -1,6 +1,5 @@
 package io.flaredb.etcd.request;
 
-import com.google.common.base.Ticker;
 import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.collect.MapMaker;
@@ -22,30 +21,20 @@ final class HistoryHolds {
 
     private static final int MAX_HOLDS = 10_000;
 
-    /** A store loads separate instances of an extension for its requests and its deadlines. */
+    /**
+     * A store loads separate instances of an extension for its requests and its deadlines. A value
+     * must not keep the scheduler, which can refer to the key.
+     */
     private static final Map<ExtensionStorage, HistoryHolds> BY_STORE =
             new MapMaker().weakKeys().makeMap();
 
-    private record Hold(Namespace namespace, long revision) {}
+    private record Hold(Namespace namespace, long revision, long renewedNanos) {}
 
-    private final Cache<Long, Hold> byId;
+    private final Cache<Long, Hold> byId = CacheBuilder.newBuilder().maximumSize(MAX_HOLDS).build();
     private final AtomicLong lastId;
 
     private HistoryHolds(TaskScheduler scheduler) {
-        Ticker ticker =
-                new Ticker() {
-                    @Override
-                    public long read() {
-                        return scheduler.nanoTime();
-                    }
-                };
         lastId = new AtomicLong(scheduler.random().nextLong()); // holds move between stores
-        byId =
-                CacheBuilder.newBuilder()
-                        .ticker(ticker)
-                        .expireAfterWrite(TTL)
-                        .maximumSize(MAX_HOLDS)
-                        .build();
     }
 
     static HistoryHolds of(ExtensionStorage storage, TaskScheduler scheduler) {
@@ -56,8 +45,8 @@ final class HistoryHolds {
         return lastId.incrementAndGet();
     }
 
-    void hold(long id, Namespace namespace, long revision) {
-        byId.put(id, new Hold(namespace, Math.max(1, revision)));
+    void hold(long id, Namespace namespace, long revision, long nowNanos) {
+        byId.put(id, new Hold(namespace, Math.max(1, revision), nowNanos));
     }
 
     void release(long id) {
@@ -65,7 +54,8 @@ final class HistoryHolds {
     }
 
     /** Returns 0 if no revision is held. */
-    long oldestRevision(Namespace namespace) {
+    long oldestRevision(Namespace namespace, long nowNanos) {
+        byId.asMap().values().removeIf(each -> nowNanos - each.renewedNanos() >= TTL.toNanos());
         return byId.asMap().values().stream()
                 .filter(each -> each.namespace().equals(namespace))
                 .mapToLong(Hold::revision)
