@@ -120,8 +120,9 @@ public interface CasKv {
      * @param change receives the current value, or an empty one if the key does not exist, and
      *     returns the new value. It runs once per attempt, so it should have no side effects. If it
      *     throws, the key is unchanged and this method throws the same exception. An {@link
-     *     OutcomeUnknownException} from the function's own write is wrapped in an {@link
-     *     UnavailableException}.
+     *     OutcomeUnknownException} becomes the cause of a {@link RequestRejectedException}. A
+     *     transaction or a write of the same key through this client fails with {@link
+     *     InvalidRequestException}, and so does the update.
      * @return the version and value that were written, with the expiry that the update set or last
      *     read
      * @throws OutcomeUnknownException if the outcome of the last compare-and-swap is unknown;

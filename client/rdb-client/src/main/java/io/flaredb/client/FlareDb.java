@@ -124,8 +124,14 @@ public interface FlareDb extends AutoCloseable {
      * read changes before the commit, the body runs again after a backoff, so it must have no other
      * side effects. The client's timeout covers all runs.
      *
+     * <p>The body writes only through {@code tx}. Any other write of keys through this client,
+     * including another transaction, fails with {@link InvalidRequestException}, and so does this
+     * transaction.
+     *
      * <p>A run that will not commit can see inconsistent data. An exception from the body is
-     * therefore thrown only if its reads were consistent. Nothing is written in that case.
+     * therefore thrown only if its reads were consistent. Nothing is written in that case. An
+     * {@link OutcomeUnknownException} of the body becomes the cause of a {@link
+     * RequestRejectedException}, because it describes another write.
      *
      * @return the body's result and the commit timestamp. The writes are durable, and happened
      *     exactly once.
@@ -140,6 +146,9 @@ public interface FlareDb extends AutoCloseable {
     /**
      * Like {@link #transaction}, but does not block. The body starts on the client's executor, and
      * the commit follows when its stage completes.
+     *
+     * <p>Cancelling the returned future prevents the commit. Once the commit has been sent, {@code
+     * cancel} returns false, and the future reports the outcome.
      */
     <T extends @Nullable Object> CompletableFuture<Committed<T>> transactionAsync(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body);

@@ -1,5 +1,6 @@
 package io.flaredb.client;
 
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.net.flow.Futures;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -123,9 +124,10 @@ public final class OutcomeUnknownException extends FlareDbException {
                                 new OutcomeUnknownException(
                                         "the outcome cannot be resolved: " + getMessage(), this));
         CompletableFuture<WriteOutcome> result = new CompletableFuture<>();
+        Executor stages = ApplicationCode.continuingOn(completionExecutor);
         lookup.whenComplete((outcome, error) ->
                 Futures.dispatch(
-                        completionExecutor,
+                        stages,
                         () -> {
                             if (error == null) {
                                 result.complete(outcome);

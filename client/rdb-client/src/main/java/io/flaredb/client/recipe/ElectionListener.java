@@ -18,6 +18,6 @@ public interface ElectionListener {
     /** Reports that the observation has ended; see {@link WatchListener#onError}. */
     default void onError(Throwable error) {
         System.getLogger(ElectionListener.class.getName())
-                .log(System.Logger.Level.WARNING, "observing an election has failed: " + error);
+                .log(System.Logger.Level.WARNING, "observing an election has failed", error);
     }
 }

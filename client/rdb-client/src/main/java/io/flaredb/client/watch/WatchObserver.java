@@ -24,7 +24,7 @@ public interface WatchObserver<E> {
      */
     default void onError(Throwable error) {
         System.getLogger(WatchObserver.class.getName())
-                .log(System.Logger.Level.WARNING, "a watch has ended: " + error);
+                .log(System.Logger.Level.WARNING, "a watch has ended", error);
     }
 
     /**

@@ -6,6 +6,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -24,7 +25,7 @@ public final class Futures {
             Supplier<CompletableFuture<T>> task) {
         try {
             return task.get();
-        } catch (RuntimeException | Error e) { // otherwise the caller would wait forever
+        } catch (Throwable e) { // otherwise the caller would wait forever
             return CompletableFuture.failedFuture(e);
         }
     }
@@ -48,18 +49,35 @@ public final class Futures {
     }
 
     /**
-     * Waits like {@link CompletableFuture#get()}, but also works in a {@link ForkJoinPool} that has
-     * reached its thread limit. There {@code get()} throws because it cannot add a spare thread.
+     * Waits like {@link CompletableFuture#get()}. In a {@link ForkJoinPool}, that method runs
+     * unrelated tasks on the waiting thread, which would take them for a part of the transaction
+     * that it is running, or for the owner of its locks. It also throws if the pool has reached its
+     * thread limit.
      */
     public static <T extends @Nullable Object> T await(CompletableFuture<T> future)
             throws ExecutionException, InterruptedException {
-        try {
-            return future.get();
-        } catch (RejectedExecutionException e) {
-            CountDownLatch done = new CountDownLatch(1);
-            future.whenComplete((result, error) -> done.countDown());
+        if (!future.isDone() && Thread.currentThread() instanceof ForkJoinWorkerThread) {
+            CompletionBlocker blocker = new CompletionBlocker(new CountDownLatch(1));
+            future.whenComplete((result, error) -> blocker.done.countDown());
+            try {
+                ForkJoinPool.managedBlock(blocker);
+            } catch (RejectedExecutionException noSpareThread) {
+                blocker.block();
+            }
+        }
+        return future.get();
+    }
+
+    private record CompletionBlocker(CountDownLatch done) implements ForkJoinPool.ManagedBlocker {
+        @Override
+        public boolean block() throws InterruptedException {
             done.await();
-            return future.get();
+            return true;
+        }
+
+        @Override
+        public boolean isReleasable() {
+            return done.getCount() == 0;
         }
     }
 
@@ -72,7 +90,7 @@ public final class Futures {
     public static void dispatch(Executor executor, Runnable completion) {
         try {
             executor.execute(completion);
-        } catch (RuntimeException | Error rejected) {
+        } catch (Throwable rejected) {
             try {
                 commonPool().execute(completion);
             } catch (RuntimeException | Error noThread) {

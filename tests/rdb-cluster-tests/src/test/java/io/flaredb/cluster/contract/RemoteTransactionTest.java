@@ -35,10 +35,12 @@ class RemoteTransactionTest extends TransactionContract {
         db.transaction(tx -> {
             tx.get(key);
             if (runs.incrementAndGet() < 15) {
-                for (int i = 0; i < 600; i++) {
-                    writes.add(db.cas().async().increment(key, 1));
-                }
-                db.raw().batchPut(Map.of(key, key));
+                onAnotherThread(() -> {
+                    for (int i = 0; i < 600; i++) {
+                        writes.add(db.cas().async().increment(key, 1));
+                    }
+                    db.raw().batchPut(Map.of(key, key));
+                });
             }
             return tx.get(key.next());
         });

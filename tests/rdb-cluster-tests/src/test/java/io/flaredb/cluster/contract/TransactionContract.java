@@ -99,7 +99,7 @@ abstract class TransactionContract {
         commit(tx -> {
             body.accept(tx);
             if (runs.incrementAndGet() == 1) {
-                interference.run();
+                onAnotherThread(interference);
             }
         });
         return runs.get();
@@ -178,6 +178,11 @@ abstract class TransactionContract {
         assertThat(storedKeys()).containsExactly(M, Z);
     }
 
+    /** A body must not write beside its transaction, so a competing write needs its own thread. */
+    static void onAnotherThread(Runnable write) {
+        CompletableFuture.runAsync(write, task -> Thread.ofPlatform().start(task)).join();
+    }
+
     @Test
     void rerunsIfAKeyThatItOnlyReadIsCreatedOrChanged() {
         for (int i = 0; i < 2; i++) {
@@ -216,7 +221,8 @@ abstract class TransactionContract {
         commit(tx -> {
             boolean first = tx.get(A).isPresent();
             if (runs.incrementAndGet() == 1) {
-                db.cas().batch(List.of(CasOperation.put(A, A), CasOperation.put(Z, Z)));
+                onAnotherThread(() ->
+                        db.cas().batch(List.of(CasOperation.put(A, A), CasOperation.put(Z, Z))));
             }
             assertThat(tx.get(Z).isPresent()).isEqualTo(first);
         });
@@ -322,8 +328,10 @@ abstract class TransactionContract {
             commit(tx -> {
                 read.accept(tx);
                 if (writes.size() < 30) {
-                    writes.add(db.cas().async().increment(Z, 1));
-                    db.raw().put(Z, Z);
+                    onAnotherThread(() -> {
+                        writes.add(db.cas().async().increment(Z, 1));
+                        db.raw().put(Z, Z);
+                    });
                 }
             });
 
@@ -338,7 +346,7 @@ abstract class TransactionContract {
         commit(tx -> {
             tx.get(Z);
             if (runs.incrementAndGet() <= 3) {
-                db.cas().put(Z, Z);
+                onAnotherThread(() -> db.cas().put(Z, Z));
             }
         });
         assertThat(runs).hasValue(4);

@@ -6,6 +6,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.net.flow.Futures;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -128,16 +129,16 @@ public final class FutureWaiter {
 
     /** Returns the exception that a blocking method throws for a failed future. */
     static RuntimeException toCallerException(ExecutionException e) {
-        Throwable cause = e.getCause();
+        Throwable cause = Objects.requireNonNull(e.getCause());
         if (cause instanceof FlareDbException failure) {
             return failure.withCallerStack();
         }
-        if (cause instanceof RuntimeException other) { // thrown by the function of an update
-            return other;
-        }
-        if (cause instanceof Error error) {
-            throw error;
-        }
-        return new IllegalStateException(cause);
+        return FutureWaiter.<RuntimeException>rethrow(cause);
+    }
+
+    /** The application's own code may throw a checked exception, as Kotlin does. */
+    @SuppressWarnings("unchecked")
+    private static <E extends Throwable> RuntimeException rethrow(Throwable failure) throws E {
+        throw (E) failure;
     }
 }

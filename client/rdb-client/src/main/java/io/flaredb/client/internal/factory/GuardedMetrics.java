@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.factory;
 
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.metrics.ClientMetrics;
 import java.lang.System.Logger.Level;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -14,6 +15,7 @@ final class GuardedMetrics implements ClientMetrics {
     private static final System.Logger LOG = System.getLogger(GuardedMetrics.class.getName());
 
     private final ClientMetrics metrics;
+    private final ApplicationCode application = ApplicationCode.registered();
     private final AtomicBoolean logged = new AtomicBoolean();
 
     private GuardedMetrics(ClientMetrics metrics) {
@@ -28,15 +30,12 @@ final class GuardedMetrics implements ClientMetrics {
     }
 
     private void guard(Runnable measurement) {
-        try {
-            measurement.run();
-        } catch (RuntimeException | Error e) {
-            if (!logged.getAndSet(true)) {
-                LOG.log(
-                        Level.WARNING,
-                        "cannot record a client metric; further failures are not logged",
-                        e);
-            }
+        Throwable failure = application.tryRun(measurement);
+        if (failure != null && !logged.getAndSet(true)) {
+            LOG.log(
+                    Level.WARNING,
+                    "cannot record a client metric; further failures are not logged",
+                    failure);
         }
     }
 

@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.keepalive;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
@@ -258,23 +259,13 @@ public final class LeaseRenewer implements AutoCloseable {
         // Locks first, because queueing thousands of the application's callbacks takes time.
         for (Runnable callback : callbacks) {
             if (callback instanceof NonBlockingCallback) {
-                runCallback(callback);
+                callback.run();
             }
         }
         for (Runnable callback : callbacks) {
             if (!(callback instanceof NonBlockingCallback)) {
-                Futures.dispatch(callbackExecutor, () -> runCallback(callback));
+                Futures.dispatch(callbackExecutor, callback);
             }
-        }
-    }
-
-    /** An exception would otherwise skip the other callbacks. */
-    private static void runCallback(Runnable callback) {
-        try {
-            callback.run();
-        } catch (RuntimeException e) {
-            Thread thread = Thread.currentThread();
-            thread.getUncaughtExceptionHandler().uncaughtException(thread, e);
         }
     }
 
@@ -388,8 +379,13 @@ public final class LeaseRenewer implements AutoCloseable {
         }
 
         @Override
-        public void onLost(Runnable callback) {
-            Objects.requireNonNull(callback, "callback");
+        public void onLost(Runnable task) {
+            Objects.requireNonNull(task, "callback");
+            Runnable callback =
+                    task instanceof NonBlockingCallback
+                            ? task
+                            : ApplicationCode.callback(
+                                    () -> "the loss callback of lease " + id, task);
             synchronized (lock) {
                 if (isManaged()) {
                     lossCallbacks.add(callback);
@@ -409,7 +405,7 @@ public final class LeaseRenewer implements AutoCloseable {
 
         @Override
         public CompletableFuture<Void> closeAsync() {
-            return Futures.completeOn(completionExecutor, stop(true));
+            return Futures.completeOn(ApplicationCode.continuingOn(completionExecutor), stop(true));
         }
 
         @Override

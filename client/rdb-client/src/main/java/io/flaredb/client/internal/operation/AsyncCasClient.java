@@ -50,6 +50,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
@@ -96,8 +97,9 @@ public final class AsyncCasClient implements AsyncCasKv {
     @Override
     public CompletableFuture<CasResult> put(
             Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_put",
+                Predicate.isEqual(key),
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
@@ -162,8 +164,9 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Long> put(Bytes key, Bytes value, Expiry expiry) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_put",
+                Predicate.isEqual(key),
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
@@ -181,8 +184,9 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<IncrementResult> increment(Bytes key, long delta, Expiry expiry) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_increment",
+                Predicate.isEqual(key),
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkExpiry(expiry);
@@ -234,8 +238,9 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<CasResult> delete(Bytes key, long expectedVersion) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_delete",
+                Predicate.isEqual(key),
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     return writeConditionally(
@@ -297,16 +302,18 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Void> deleteRange(KeyRange range) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_delete_range",
+                key -> range.contains(key),
                 deadline ->
                         new RangeDeleter(kv, KvMethod.CAS_DELETE_RANGE, deadline).delete(range));
     }
 
     @Override
     public CompletableFuture<CasBatchResult> batch(List<CasOperation> operations) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_batch",
+                key -> operations.stream().anyMatch(each -> each.key().equals(key)),
                 deadline -> {
                     List<CasOperation> batch = List.copyOf(operations);
                     ArgumentValidator.checkCasBatch(batch);
@@ -326,12 +333,20 @@ public final class AsyncCasClient implements AsyncCasKv {
     /** Starts an update whose function runs on the given executor. */
     public CompletableFuture<VersionedValue> update(
             Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry, Executor executor) {
-        return runner.start(
+        return runner.startWrite(
                 "cas_update",
+                Predicate.isEqual(key),
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkExpiry(expiry);
-                    return updates.run(new UpdateAccess(expiry), executor, key, change, deadline);
+                    RetriedFunction function = runner.newFunction(key);
+                    return updates.run(
+                                    new UpdateAccess(expiry),
+                                    executor,
+                                    key,
+                                    old -> function.call(() -> change.apply(old)),
+                                    deadline)
+                            .whenComplete((written, error) -> function.finish());
                 });
     }
 

@@ -48,8 +48,9 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Void> put(Bytes key, Bytes value) {
-        return runner.start(
+        return runner.startWrite(
                 "raw_put",
+                casKey -> false,
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
@@ -92,8 +93,9 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Void> delete(Bytes key) {
-        return runner.start(
+        return runner.startWrite(
                 "raw_delete",
+                casKey -> false,
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     return kv.write(
@@ -112,8 +114,9 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Void> deleteRange(KeyRange range) {
-        return runner.start(
+        return runner.startWrite(
                 "raw_delete_range",
+                casKey -> false,
                 deadline ->
                         new RangeDeleter(kv, KvMethod.RAW_DELETE_RANGE, deadline).delete(range));
     }
@@ -166,8 +169,9 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Void> batchPut(Map<Bytes, Bytes> entries) {
-        return runner.start(
+        return runner.startWrite(
                 "raw_batch_put",
+                casKey -> false,
                 deadline -> {
                     List<KeyValue> batch = new ArrayList<>(entries.size());
                     long sizeBytes = 0;

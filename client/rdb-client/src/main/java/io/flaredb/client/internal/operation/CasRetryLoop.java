@@ -172,7 +172,7 @@ final class CasRetryLoop {
         attemptStartNanos = System.nanoTime();
         return CompletableFuture.supplyAsync(
                 () -> {
-                    Bytes next = applyFunction(value);
+                    Bytes next = change.apply(value);
                     Objects.requireNonNull(next, "the function of an update returned null");
                     ArgumentValidator.checkValue(next);
                     return next;
@@ -186,23 +186,6 @@ final class CasRetryLoop {
         return keyAccess
                 .compareAndSwap(key, version, next, updateId, deadline)
                 .thenCompose(result -> onResult(result, current, next));
-    }
-
-    /** Calls the function. An unknown outcome of its own write is not the outcome of the update. */
-    private Bytes applyFunction(Optional<Bytes> value) {
-        try {
-            return change.apply(value);
-        } catch (RuntimeException e) {
-            if (Futures.unwrap(e) instanceof OutcomeUnknownException unknown) {
-                throw new UnavailableException(
-                        "key "
-                                + key
-                                + " is unchanged because the update function failed: "
-                                + unknown.getMessage(),
-                        unknown);
-            }
-            throw e;
-        }
     }
 
     private CompletableFuture<VersionedValue> onResult(

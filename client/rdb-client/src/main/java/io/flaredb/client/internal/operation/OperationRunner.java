@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.operation;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasResult;
@@ -11,6 +12,7 @@ import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.snapshot.SnapshotLostException;
 import io.flaredb.client.typed.DecodingException;
@@ -22,6 +24,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -134,6 +137,28 @@ public final class OperationRunner {
     }
 
     /**
+     * Starts a write of keys, unless a {@link RetriedFunction} of this client forbids it.
+     *
+     * @param writesCasKey tells whether the write may change a CAS key
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> startWrite(
+            String name,
+            Predicate<Bytes> writesCasKey,
+            Function<Deadline, CompletableFuture<T>> operation) {
+        return start(
+                name,
+                deadline -> {
+                    RetriedFunction.checkWrite(lifecycle, name, writesCasKey);
+                    return operation.apply(deadline);
+                });
+    }
+
+    /** Creates the function of an update of a key, or the body of a transaction if it is null. */
+    public RetriedFunction newFunction(@Nullable Bytes updatedKey) {
+        return new RetriedFunction(lifecycle, updatedKey);
+    }
+
+    /**
      * Like {@link #start(String, Function)}, but maps the result without the extra future that
      * {@code thenApply} would allocate.
      */
@@ -169,6 +194,7 @@ public final class OperationRunner {
         // An immediate rejection needs no dispatch. A result does, even from an embedded store,
         // because a dependent stage may block or recursively start further operations.
         boolean sameThread = completionExecutor == null || running.isCompletedExceptionally();
+        ApplicationCode stages = sameThread ? null : ApplicationCode.continuation();
         running.whenComplete((value, error) -> {
             lifecycle.permits.release();
             if (measured) {
@@ -177,10 +203,10 @@ public final class OperationRunner {
                                 name, resultName(value, error), System.nanoTime() - startNanos);
             }
             Runnable completion = () -> complete(result, value, mapper, error, options.executor());
-            if (sameThread) {
+            if (stages == null) {
                 completion.run();
             } else {
-                Futures.dispatch(options.executor(), completion);
+                Futures.dispatch(options.executor(), () -> stages.run(completion));
             }
         });
         return result;
@@ -211,7 +237,7 @@ public final class OperationRunner {
         if (error == null) {
             try {
                 result.complete(mapper.apply(value));
-            } catch (RuntimeException | Error e) { // otherwise the caller would wait forever
+            } catch (Throwable e) { // otherwise the caller would wait forever
                 result.completeExceptionally(e);
             }
             return;

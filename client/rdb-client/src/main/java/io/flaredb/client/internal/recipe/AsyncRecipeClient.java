@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.AsyncElection;
@@ -166,9 +167,10 @@ final class AsyncRecipeClient implements AsyncRecipes {
     private <A, T> CompletableFuture<T> deliver(
             CompletableFuture<A> source, Function<A, T> mapper, Consumer<A> dispose) {
         CompletableFuture<T> result = new CompletableFuture<>();
+        Executor executor = ApplicationCode.continuingOn(completionExecutor);
         source.whenComplete((value, error) ->
                 Futures.dispatch(
-                        completionExecutor,
+                        executor,
                         () -> {
                             if (error != null) {
                                 result.completeExceptionally(Futures.unwrap(error));

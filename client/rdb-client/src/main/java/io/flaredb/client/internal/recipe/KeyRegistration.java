@@ -9,6 +9,7 @@ import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.keepalive.NonBlockingCallback;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
@@ -291,7 +292,7 @@ final class KeyRegistration implements Registration, WatchListener {
 
     @Override
     public CompletableFuture<Void> closeAsync() {
-        return stop().thenRunAsync(() -> {}, task -> Futures.dispatch(client.executor(), task));
+        return Futures.completeOn(ApplicationCode.continuingOn(client.executor()), stop());
     }
 
     @Override

@@ -11,6 +11,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.recipe.CoordinationLoop.Delay;
 import io.flaredb.client.internal.recipe.LeasePool.PooledLease;
 import io.flaredb.client.lease.Lease;
@@ -207,7 +208,10 @@ final class LockHold implements Leadership, LockManager.Contender {
     @Override
     public void onLost(Runnable callback) {
         Objects.requireNonNull(callback, "callback");
-        lost.thenRun(() -> Futures.dispatch(manager.lossCallbacks, callback));
+        Runnable guarded =
+                ApplicationCode.callback(
+                        () -> "the loss callback of lock " + keys.name(), callback);
+        lost.thenRun(() -> Futures.dispatch(manager.lossCallbacks, guarded));
     }
 
     @Override
@@ -217,7 +221,7 @@ final class LockHold implements Leadership, LockManager.Contender {
 
     @Override
     public CompletableFuture<Void> closeAsync() {
-        return Futures.completeOn(manager.executor, release());
+        return Futures.completeOn(ApplicationCode.continuingOn(manager.executor), release());
     }
 
     /** Starts the release. The future completes on the loop. May be called on any thread. */
@@ -296,7 +300,7 @@ final class LockHold implements Leadership, LockManager.Contender {
 
     @Override
     public CompletableFuture<Boolean> proclaimAsync(Bytes value) {
-        return Futures.completeOn(manager.executor, publish(value));
+        return Futures.completeOn(ApplicationCode.continuingOn(manager.executor), publish(value));
     }
 
     private CompletableFuture<Boolean> publish(Bytes value) {

@@ -6,6 +6,7 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.watcher.InternalListener;
 import io.flaredb.client.recipe.CacheListener;
 import io.flaredb.client.recipe.PrefixCache;
@@ -31,7 +32,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Implements {@link PrefixCache} with one watch and a {@link RangeMirror}. Thread-safe. */
 final class WatchedCache implements PrefixCache, InternalListener {
-    private static final System.Logger LOG = System.getLogger(WatchedCache.class.getName());
+    private record Subscriber(CacheListener listener, ApplicationCode application) {}
 
     private final Bytes prefix;
     private final long maxBytes;
@@ -39,7 +40,7 @@ final class WatchedCache implements PrefixCache, InternalListener {
     /** Its monitor makes {@link #entries} see a reload completely or not at all. */
     private final RangeMirror mirror;
 
-    private final List<CacheListener> listeners = new CopyOnWriteArrayList<>();
+    private final List<Subscriber> subscribers = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Watch> watch = new CompletableFuture<>();
     private final CompletableFuture<PrefixCache> loaded = new CompletableFuture<>();
     private final AtomicLong events = new AtomicLong();
@@ -142,12 +143,10 @@ final class WatchedCache implements PrefixCache, InternalListener {
     }
 
     private void notifyListeners(Consumer<CacheListener> callback) {
-        for (CacheListener listener : listeners) {
-            try {
-                callback.accept(listener);
-            } catch (RuntimeException e) {
-                LOG.log(System.Logger.Level.WARNING, "a cache listener threw an exception", e);
-            }
+        for (Subscriber each : subscribers) {
+            each.application.runCallback(
+                    () -> "a listener of the cache of prefix " + prefix,
+                    () -> callback.accept(each.listener));
         }
     }
 
@@ -189,12 +188,16 @@ final class WatchedCache implements PrefixCache, InternalListener {
 
     @Override
     public void addListener(CacheListener listener) {
-        listeners.add(Objects.requireNonNull(listener, "listener"));
+        Objects.requireNonNull(listener, "listener");
+        subscribers.add(new Subscriber(listener, ApplicationCode.registered()));
     }
 
     @Override
     public void removeListener(CacheListener listener) {
-        listeners.remove(listener);
+        subscribers.stream()
+                .filter(each -> each.listener.equals(listener))
+                .findFirst()
+                .ifPresent(subscribers::remove);
     }
 
     @Override

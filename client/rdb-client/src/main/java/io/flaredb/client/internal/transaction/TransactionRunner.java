@@ -6,6 +6,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.operation.RetriedFunction;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.spi.Backend;
@@ -64,41 +65,63 @@ public final class TransactionRunner {
     public <T extends @Nullable Object> CompletableFuture<Committed<T>> run(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body, Executor executor) {
         ConflictQueue.Ticket ticket = conflicts.newTicket();
-
-        return runner.start(
-                "transaction",
-                deadline -> {
-                    PriorityTracker priority = new PriorityTracker(cas, deadline);
-                    Supplier<CompletableFuture<Committed<T>>> run =
-                            () ->
-                                    ticket.awaitRun(deadline)
-                                            .thenCompose(unused -> priority.beginRun(backend))
-                                            .thenCompose(unused ->
-                                                    runOnce(
-                                                            body, executor, ticket, priority,
-                                                            deadline));
-                    return retry.runOnCallingThread(deadline, run)
-                            .whenComplete((result, error) -> ticket.release());
-                });
+        RetriedFunction function = runner.newFunction(null);
+        return function.cancellable(
+                runner.startWrite(
+                        "transaction",
+                        key -> true,
+                        deadline -> {
+                            PriorityTracker priority = new PriorityTracker(cas, deadline);
+                            Supplier<CompletableFuture<Committed<T>>> run =
+                                    () ->
+                                            ticket.awaitRun(deadline)
+                                                    .thenCompose(
+                                                            unused -> priority.beginRun(backend))
+                                                    .thenCompose(unused ->
+                                                            runOnce(
+                                                                    body, function, executor,
+                                                                    ticket, priority, deadline));
+                            return retry.runOnCallingThread(deadline, run)
+                                    .whenComplete((result, error) -> {
+                                        function.finish();
+                                        ticket.release();
+                                    });
+                        }));
     }
 
     private <T extends @Nullable Object> CompletableFuture<Committed<T>> runOnce(
             Function<AsyncTransaction, ? extends CompletionStage<T>> body,
+            RetriedFunction function,
             Executor executor,
             ConflictQueue.Ticket ticket,
             PriorityTracker priority,
             Deadline deadline) {
         ReadWriteSet state = new ReadWriteSet();
-        AsyncTransaction tx = new OptimisticTransaction(state, priority, deadline, readExecutor);
+        AsyncTransaction tx =
+                new OptimisticTransaction(
+                        state, priority, deadline, function.continuingOn(readExecutor));
         try {
-            return CompletableFuture.supplyAsync(() -> body.apply(tx), executor)
+            return CompletableFuture.supplyAsync(
+                            () -> function.call(() -> body.apply(tx)), executor)
                     .<T>thenCompose(stage -> withDeadline(stage, deadline))
+                    .thenApply(value -> {
+                        function.beginCommit();
+                        return value;
+                    })
                     .handle((value, error) ->
                             error == null
                                     ? commit(state, value, ticket, priority, deadline)
                                     : this.<Committed<T>>failIfConsistent(
-                                            state, Futures.unwrap(error), priority, deadline))
-                    .thenCompose(result -> result);
+                                            state,
+                                            function.toOperationFailure(error),
+                                            priority,
+                                            deadline))
+                    .thenCompose(result -> result)
+                    .whenComplete((committed, error) -> {
+                        if (error != null && Futures.unwrap(error) instanceof RetryableException) {
+                            function.onConflict();
+                        }
+                    });
         } catch (RejectedExecutionException e) {
             throw new UnavailableException(
                     "the transaction was abandoned: the client's executor rejected its body", e);

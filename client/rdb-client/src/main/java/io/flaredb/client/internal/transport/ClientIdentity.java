@@ -1,6 +1,7 @@
 package io.flaredb.client.internal.transport;
 
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.net.flow.Timer;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
@@ -21,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * is replaced. Thread-safe.
  */
 public final class ClientIdentity {
+    private static final System.Logger LOG = System.getLogger(ClientIdentity.class.getName());
     private static final long POLL_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final String[] KEY_TYPES = {"EC", "RSA", "EdDSA"};
 
@@ -29,7 +31,9 @@ public final class ClientIdentity {
     private final @Nullable String userAgent;
     private final List<KeyManager> keyManagers;
     private final AtomicReference<String> user = new AtomicReference<>("");
+    private final ApplicationCode application = ApplicationCode.registered();
     private volatile Snapshot current;
+    private boolean supplierFails; // guarded by this
 
     /** The token and certificates at one time. Every change creates a new instance. */
     public static final class Snapshot {
@@ -132,12 +136,21 @@ public final class ClientIdentity {
         return current;
     }
 
-    private @Nullable String readToken() {
-        try {
-            return token == null ? null : token.get();
-        } catch (RuntimeException e) { // for example, the token file is being rewritten
-            return current.token;
+    /** The supplier can fail for a while, for example while its file is rewritten. */
+    private synchronized @Nullable String readToken() {
+        if (token == null) {
+            return null;
         }
+        var read = new AtomicReference<>(current.token);
+        Throwable failure = application.tryRun(() -> read.set(token.get()));
+        if (failure != null && !supplierFails) {
+            LOG.log(
+                    System.Logger.Level.WARNING,
+                    "cannot read the token; using the previous one",
+                    failure);
+        }
+        supplierFails = failure != null;
+        return read.get();
     }
 
     /** Returns the certificates that a new connection can present. */

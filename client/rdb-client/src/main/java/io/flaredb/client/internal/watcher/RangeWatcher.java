@@ -6,6 +6,7 @@ import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.cursor.CursorState;
 import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.internal.cursor.SubrangeState;
@@ -76,6 +77,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
     private final WatchOptions options;
     private final WatchListener listener;
     private final @Nullable WatchConsumer consumer; // the listener, if it is a consumer
+    private final ApplicationCode application = ApplicationCode.registered();
 
     private final CompletableFuture<Watch> established = new CompletableFuture<>();
     private final Set<RegionStream> streams = ConcurrentHashMap.newKeySet();
@@ -257,7 +259,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
             if (disconnected) {
                 disconnected = false;
                 if (--disconnectedSubranges == 0) {
-                    listener.onReconnected();
+                    callListener(listener::onReconnected);
                 }
             }
             if (isEstablished()) {
@@ -339,7 +341,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
                 disconnected = true;
                 manager.metrics().watchDisconnected();
                 if (disconnectedSubranges++ == 0) {
-                    listener.onDisconnected(cause);
+                    callListener(() -> listener.onDisconnected(cause));
                 }
             }
             reconnect();
@@ -448,7 +450,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
                     }
                     advanced = step();
                 }
-            } catch (RuntimeException | Error e) { // usually thrown by the listener
+            } catch (RuntimeException | Error e) {
                 fail(e);
             }
             if (ended.get()) {
@@ -471,8 +473,9 @@ public final class RangeWatcher implements WatchConsumer.Source {
             }
             WatchEvent event = undelivered.remove();
             manager.metrics().watchEventDelivered(event instanceof WatchEvent.Resync);
-            listener.onEvent(event);
-            cursor = event.cursor();
+            if (callListener(() -> listener.onEvent(event))) {
+                cursor = event.cursor();
+            }
             return true;
         }
         if (progressChanged) {
@@ -497,12 +500,17 @@ public final class RangeWatcher implements WatchConsumer.Source {
             return;
         }
         unreportedFailure = null;
-        try {
-            listener.onError(failure);
-        } catch (RuntimeException | Error e) {
-            Thread thread = Thread.currentThread();
-            thread.getUncaughtExceptionHandler().uncaughtException(thread, e);
+        callListener(() -> listener.onError(failure));
+    }
+
+    /** Returns false if the callback has failed, which ends the watch. */
+    private boolean callListener(Runnable callback) {
+        Throwable failure =
+                application.runCallback(() -> "a listener of " + describe(range), callback);
+        if (failure != null) {
+            fail(failure);
         }
+        return failure == null;
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.watcher;
 
+import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.net.flow.Futures;
@@ -38,11 +39,14 @@ public final class WatchSubscription implements Flow.Subscription {
             Function<RangeWatcher, CompletableFuture<Watch>> start) {
         WatchSubscription subscription =
                 new WatchSubscription(Objects.requireNonNull(subscriber, "subscriber"), create);
+        ApplicationCode application = ApplicationCode.registered();
         subscriber.onSubscribe(subscription);
         start.apply(subscription.watcher)
                 .whenComplete((watch, error) -> {
                     if (error != null) {
-                        subscription.signalError(Futures.unwrap(error));
+                        application.runCallback(
+                                () -> "the subscriber of a watch that could not start",
+                                () -> subscription.signalError(Futures.unwrap(error)));
                     }
                 });
     }

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.net.flow.Deadline;
@@ -74,11 +75,13 @@ class CasRetryLoopTest {
                                     Runnable::run,
                                     value -> {
                                         runs.incrementAndGet();
-                                        throw new OutcomeUnknownException("its own write");
+                                        throw new RequestRejectedException(
+                                                "the function failed",
+                                                new OutcomeUnknownException("its own write"));
                                     })
                             .run(new VersionedValue(1, VALUE));
 
-            assertThatThrownBy(update::join).cause().isInstanceOf(UnavailableException.class);
+            assertThatThrownBy(update::join).cause().isInstanceOf(RequestRejectedException.class);
             assertThat(runs).hasValue(1);
         }
     }

@@ -8,6 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.scripted.ScriptedStore.Step;
@@ -119,9 +120,9 @@ class UpdateTest extends SingleStoreFixture {
                                                     ? new CompletionException(unknown)
                                                     : unknown;
                                         }))
-                .isInstanceOf(UnavailableException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasRootCause(unknown)
-                .hasMessageContaining("key \"k\" is unchanged");
+                .hasMessageContaining("its result was not written");
         assertThat(store.cas).isEmpty();
     }
 

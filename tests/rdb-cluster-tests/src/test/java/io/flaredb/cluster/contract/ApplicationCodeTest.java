@@ -1,0 +1,337 @@
+package io.flaredb.cluster.contract;
+
+import static io.flaredb.bytes.Bytes.utf8;
+import static java.util.concurrent.TimeUnit.MINUTES;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasOperation;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.recipe.ElectedLeader;
+import io.flaredb.client.recipe.ElectionListener;
+import io.flaredb.client.typed.Codec;
+import io.flaredb.client.typed.TypedEvent;
+import io.flaredb.client.watch.WatchObserver;
+import io.flaredb.cluster.LocalCluster;
+import java.io.IOException;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ForkJoinPool;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Named;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** Checks how the client calls the application's code. Both backends share that part. */
+@SuppressWarnings("NullAway.Init") // open sets the field
+class ApplicationCodeTest {
+    private static final Bytes VALUE = utf8("1");
+    private static final Bytes OUTER = utf8("outer");
+    private static final Bytes INNER = utf8("inner");
+
+    private static FlareDb db;
+
+    @BeforeAll
+    static void open(@TempDir Path dataDir) {
+        db = FlareDb.openEmbedded(dataDir, LocalCluster.CLIENT_OPTIONS);
+    }
+
+    @AfterAll
+    static void close() {
+        db.close();
+    }
+
+    /** Throws a checked exception as Kotlin does. */
+    @SuppressWarnings("unchecked")
+    private static <E extends Throwable> RuntimeException raise(Throwable failure) throws E {
+        throw (E) failure;
+    }
+
+    @Test
+    void cacheContinuesAfterACheckedExceptionOfAListener() {
+        var view = db.typed("cache/", Codec.STRING);
+        List<String> seenByOther = new CopyOnWriteArrayList<>();
+        try (var cache = view.cache()) {
+            cache.addListener((key, entry) -> {
+                throw raise(new IOException("reload failed"));
+            });
+            cache.addListener((key, entry) -> seenByOther.add(key));
+
+            view.put("a", "1");
+            view.put("b", "2");
+
+            await().until(() -> seenByOther.equals(List.of("a", "b")));
+        }
+    }
+
+    @Test
+    void checkedExceptionEndsAWatchWithOnError() throws Exception {
+        var view = db.typed("watch/", Codec.STRING);
+        var thrown = new IOException("reload failed");
+        var reported = new CompletableFuture<Throwable>();
+        view.watch(
+                new WatchObserver<>() {
+                    @Override
+                    public void onEvent(TypedEvent<String> event) {
+                        throw raise(thrown);
+                    }
+
+                    @Override
+                    public void onError(Throwable error) {
+                        reported.complete(error);
+                    }
+                });
+
+        view.put("a", "1");
+
+        assertThat(reported.get(1, MINUTES)).isSameAs(thrown);
+    }
+
+    @Test
+    void checkedExceptionEndsAnElectionObserverWithOnError() throws Exception {
+        var thrown = new IOException("reload failed");
+        var reported = new CompletableFuture<Throwable>();
+
+        db.recipes()
+                .election("election")
+                .observe(
+                        new ElectionListener() {
+                            @Override
+                            public void onLeader(Optional<ElectedLeader> leader) {
+                                throw raise(thrown);
+                            }
+
+                            @Override
+                            public void onError(Throwable error) {
+                                reported.complete(error);
+                            }
+                        });
+
+        assertThat(reported.get(1, MINUTES)).isSameAs(thrown);
+    }
+
+    @Test
+    void functionsRethrowTheirOwnCheckedException() {
+        var thrown = new IOException("not found");
+
+        assertThatThrownBy(() ->
+                        db.transaction(tx -> {
+                            throw raise(thrown);
+                        }))
+                .isSameAs(thrown);
+        assertThatThrownBy(() ->
+                        db.cas()
+                                .update(
+                                        OUTER,
+                                        old -> {
+                                            throw raise(thrown);
+                                        }))
+                .isSameAs(thrown);
+    }
+
+    @Test
+    void callbacksHaveTheContextClassLoaderOfTheirRegistration() throws Exception {
+        var view = db.typed("loader/", Codec.STRING);
+        Map<String, ClassLoader> seen = new ConcurrentHashMap<>();
+        Consumer<String> record =
+                name -> seen.put(name, Thread.currentThread().getContextClassLoader());
+        Thread thread = Thread.currentThread();
+        ClassLoader first = thread.getContextClassLoader();
+        try (var cache = view.cache();
+                var loader = new URLClassLoader(new URL[0], first)) {
+            cache.addListener((key, entry) -> record.accept("first"));
+            view.put("a", "1"); // starts a listener thread, which inherits the first loader
+            await().until(() -> seen.containsKey("first"));
+            var lease = db.leases().grant(Duration.ofMinutes(5));
+            thread.setContextClassLoader(loader);
+            try {
+                cache.addListener((key, entry) -> record.accept("cache"));
+                view.watch(event -> record.accept("watch"));
+                lease.onLost(() -> record.accept("lease"));
+                db.transactionAsync(
+                                tx -> {
+                                    record.accept("body");
+                                    return tx.get(OUTER).thenRun(() -> record.accept("read"));
+                                })
+                        .thenRun(() -> record.accept("stage"));
+            } finally {
+                thread.setContextClassLoader(first);
+            }
+
+            view.put("a", "2");
+            db.leases().revoke(lease.id());
+
+            await().until(() -> seen.size() == 7);
+            assertThat(seen.remove("first")).isSameAs(first);
+            assertThat(seen).allSatisfy((name, used) -> assertThat(used).as(name).isSameAs(loader));
+        }
+    }
+
+    static Stream<Named<Runnable>> writes() {
+        return Stream.of(
+                Named.of("put", () -> db.cas().put(INNER, VALUE)),
+                Named.of("compare-and-swap", () -> db.cas().put(INNER, 0, VALUE)),
+                Named.of("increment", () -> db.cas().increment(INNER, 1)),
+                Named.of("update", () -> db.cas().update(INNER, old -> VALUE)),
+                Named.of("batch", () -> db.cas().batch(List.of(CasOperation.put(INNER, VALUE)))),
+                Named.of(
+                        "range deletion", () -> db.cas().deleteRange(KeyRange.startingWith(INNER))),
+                Named.of("typed put", () -> db.typed("", Codec.LONG).put("inner", 1L)),
+                Named.of("put whose future is dropped", () -> db.cas().async().put(INNER, VALUE)),
+                Named.of(
+                        "transaction",
+                        () ->
+                                db.transaction(tx -> {
+                                    tx.put(INNER, VALUE);
+                                    return null;
+                                })));
+    }
+
+    static Stream<Named<Runnable>> rawWrites() {
+        return Stream.of(Named.of("raw put", () -> db.raw().put(INNER, VALUE)));
+    }
+
+    @ParameterizedTest
+    @MethodSource({"writes", "rawWrites"})
+    void writeBesideTheTransactionFailsItWithoutEffect(Runnable write) {
+        assertThatThrownBy(() ->
+                        db.transaction(tx -> {
+                            tx.put(OUTER, VALUE);
+                            write.run();
+                            return null;
+                        }))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessageContaining("view.in(tx).put(key, value)");
+
+        assertNothingIsWritten();
+    }
+
+    @ParameterizedTest
+    @MethodSource("writes")
+    void writeInALaterStageOfAnAsynchronousBodyIsRejected(Runnable write) {
+        var afterOwnRead = db.transactionAsync(tx -> tx.get(OUTER).thenRun(write));
+        var afterPlainRead = db.transactionAsync(tx -> db.cas().async().get(OUTER).thenRun(write));
+
+        assertThatThrownBy(afterOwnRead::join).hasCauseInstanceOf(InvalidRequestException.class);
+        assertThatThrownBy(afterPlainRead::join).hasCauseInstanceOf(InvalidRequestException.class);
+        assertNothingIsWritten();
+    }
+
+    @ParameterizedTest
+    @MethodSource("writes")
+    void updateWhoseFunctionWritesTheSameKeyFailsWithoutEffect(Runnable write) {
+        assertThatThrownBy(() ->
+                        db.cas()
+                                .update(
+                                        INNER,
+                                        old -> {
+                                            write.run();
+                                            return VALUE;
+                                        }))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessageContaining("the function that updates key");
+
+        assertNothingIsWritten();
+    }
+
+    private static void assertNothingIsWritten() {
+        assertThat(db.cas().batchGet(List.of(OUTER, INNER))).isEmpty();
+        assertThat(db.raw().get(INNER)).isEmpty();
+    }
+
+    @Test
+    void stageAfterTheTransactionMayWrite() {
+        Bytes key = utf8("after");
+
+        db.transactionAsync(tx -> tx.get(key))
+                .thenCompose(read -> db.cas().async().put(key, VALUE))
+                .join();
+
+        assertThat(db.cas().get(key)).isPresent();
+    }
+
+    @Test
+    void unrelatedTaskOfAForkJoinPoolMayWriteWhileABodyWaits() throws Exception {
+        Bytes key = utf8("unrelated");
+        var lock = db.recipes().lock("gate");
+        var gate = lock.acquire();
+        try (var pool = new ForkJoinPool(1)) {
+            pool.submit(() ->
+                            db.transaction(tx -> {
+                                // The task enters the queue of this thread, and ends its wait for
+                                // the lock.
+                                CompletableFuture.supplyAsync(() -> db.cas().put(key, VALUE), pool)
+                                        .whenComplete((version, error) -> gate.close());
+                                try (var held = lock.acquire()) {
+                                    return null;
+                                } catch (InterruptedException e) {
+                                    throw new AssertionError(e);
+                                }
+                            }))
+                    .get(1, MINUTES);
+        }
+
+        assertThat(db.cas().get(key)).isPresent();
+    }
+
+    @Test
+    void unknownOutcomeOfAnotherWriteIsNotTheOutcomeOfTheOperation() {
+        var foreign = new OutcomeUnknownException("another client's write");
+
+        assertThatThrownBy(() ->
+                        db.transaction(tx -> {
+                            throw foreign;
+                        }))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasRootCause(foreign);
+        assertThatThrownBy(() ->
+                        db.cas()
+                                .update(
+                                        OUTER,
+                                        old -> {
+                                            throw foreign;
+                                        }))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasRootCause(foreign);
+    }
+
+    @Test
+    void cancelledTransactionDoesNotCommit(@TempDir Path dataDir) {
+        var options = LocalCluster.CLIENT_OPTIONS.withExecutor(Runnable::run).withMaxInFlight(1);
+        try (FlareDb single = FlareDb.openEmbedded(dataDir, options)) {
+            var body = new CompletableFuture<Void>();
+            var transaction =
+                    single.transactionAsync(tx -> {
+                        tx.put(OUTER, VALUE);
+                        return body;
+                    });
+
+            assertThat(transaction.cancel(false)).isTrue();
+            body.complete(null);
+
+            // The only permit is free once the transaction has ended.
+            var stored =
+                    await().ignoreExceptions().until(() -> single.cas().get(OUTER), found -> true);
+            assertThat(stored).isEmpty();
+        }
+    }
+}
