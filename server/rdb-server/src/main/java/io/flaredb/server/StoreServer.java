@@ -124,9 +124,12 @@ public final class StoreServer implements AutoCloseable {
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
         admission = new AdmissionControl(loops, options.environment(), node.requestErrors());
-        services.add(
-                checkingTargetHost(
-                        admission.guard(kvService, KvService.OVERLOADED), requested.advertised()));
+        for (BindableService service : kvService.services()) {
+            services.add(
+                    checkingTargetHost(
+                            admission.guard(service, KvService.OVERLOADED),
+                            requested.advertised()));
+        }
         watchService = new WatchService(node.watches());
         services.add(checkingTargetHost(watchService, requested.advertised()));
         peers =

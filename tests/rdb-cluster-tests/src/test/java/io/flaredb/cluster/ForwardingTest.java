@@ -29,6 +29,7 @@ import io.flaredb.proto.kv.DeleteRangeRequest;
 import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvGrpc.FlareKvBlockingStub;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
@@ -399,7 +400,9 @@ class ForwardingTest {
                         commands.addCommandsBuilder().setId(id).setCasIncrement(increment("z")));
 
         var call =
-                FlareKvGrpc.newBlockingV2Stub(channel).withDeadlineAfter(TIMEOUT).batchCommands();
+                FlareKvInternalGrpc.newBlockingV2Stub(channel)
+                        .withDeadlineAfter(TIMEOUT)
+                        .batchCommands();
         call.write(commands.build());
         call.halfClose();
         Map<Long, BatchResponse> responses = new HashMap<>();

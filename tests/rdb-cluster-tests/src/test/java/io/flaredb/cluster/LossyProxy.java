@@ -1,6 +1,7 @@
 package io.flaredb.cluster;
 
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
@@ -47,7 +48,12 @@ final class LossyProxy implements AutoCloseable {
         pd = Grpc.newChannelBuilder(pdAddress, InsecureChannelCredentials.create()).build();
         store = Grpc.newChannelBuilder(storeAddress, InsecureChannelCredentials.create()).build();
         var kvService = ServerServiceDefinition.builder(FlareKvGrpc.SERVICE_NAME);
-        KvMethod.values().forEach(method -> kvService.addMethod(forwardToStore(method)));
+        var internalService = ServerServiceDefinition.builder(FlareKvInternalGrpc.SERVICE_NAME);
+        for (KvMethod<?, ?> method : KvMethod.values()) {
+            boolean isPublic =
+                    FlareKvGrpc.SERVICE_NAME.equals(method.descriptor().getServiceName());
+            (isPublic ? kvService : internalService).addMethod(forwardToStore(method));
+        }
         var pdService =
                 ServerServiceDefinition.builder(PlacementDriverGrpc.SERVICE_NAME)
                         .addMethod(
@@ -97,6 +103,7 @@ final class LossyProxy implements AutoCloseable {
         server =
                 NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
                         .addService(kvService.build())
+                        .addService(internalService.build())
                         .addService(pdService.build())
                         .addService(regionService.build())
                         .build()

@@ -73,6 +73,7 @@ class CorpusReplayTest {
                         "PolicyDistribution",
                         "ClusterInit",
                         "FlareKv",
+                        "FlareKvInternal",
                         "FlareRegion",
                         "FlareStore",
                         "FlareWatch",

@@ -43,6 +43,7 @@ import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
@@ -133,9 +134,9 @@ class RpcAccessTest {
                     PlacementDriver/GetClusterInfo PlacementDriver/ListMembers PlacementDriver/GetTso
                     PlacementDriver/StreamTso PlacementDriver/GetRegion PlacementDriver/ScanRegions
                     PlacementDriver/GetStore PlacementDriver/ListStores PlacementDriver/GetConfig
-                    PlacementDriver/ListSchedulers FlareRegion/CheckWritable FlareKv/BatchCommands
+                    PlacementDriver/ListSchedulers FlareRegion/CheckWritable FlareKvInternal/BatchCommands
                     FlareKv/LeaseGrant FlareKv/LeaseKeepAlive FlareKv/LeaseRevoke FlareKv/LeaseGet
-                    FlareKv/LeaseKeys FlareKv/LeaseRelease Tunnel/CheckRoute Tunnel/OpenTunnel
+                    FlareKv/LeaseKeys FlareKvInternal/LeaseRelease Tunnel/CheckRoute Tunnel/OpenTunnel
                     FlareKv/SnapshotOpen FlareKv/SnapshotRenew FlareKv/SnapshotRelease
                     PlacementDriver/GetActivity PlacementDriver/ListEvents
                     """);
@@ -144,7 +145,7 @@ class RpcAccessTest {
     private static final Set<String> INTERNAL =
             names(
                     """
-                    FlareKv/SnapshotStep FlareKv/TxnPrepare FlareKv/TxnFinish FlareKv/TxnStatus
+                    FlareKvInternal/SnapshotStep FlareKvInternal/TxnPrepare FlareKvInternal/TxnFinish FlareKvInternal/TxnStatus
                     Raft/Replicate Raft/Heartbeat Raft/FetchRegion PdRaft/Replicate PdRaft/Heartbeat
                     PdRaft/FetchRegion PlacementDriver/RegisterStore PlacementDriver/Bootstrap
                     PlacementDriver/StoreHeartbeat PlacementDriver/RegionHeartbeat PlacementDriver/AllocateSplit
@@ -383,7 +384,8 @@ class RpcAccessTest {
             assertThatThrownBy(() -> guest.leaseRevoke(revoke))
                     .hasMessageContaining("PERMISSION_DENIED");
             assertThat(guest.leaseKeys(keys).getKeysList()).isEmpty();
-            guest.leaseRelease(LeaseReleaseRequest.newBuilder().setLeaseId(id).build());
+            FlareKvInternalGrpc.newBlockingStub(guest.getChannel())
+                    .leaseRelease(LeaseReleaseRequest.newBuilder().setLeaseId(id).build());
 
             var list = LeaseListRequest.newBuilder().setOwner("alice");
             assertThatThrownBy(() -> alice.leaseList(list.build()))
@@ -483,7 +485,9 @@ class RpcAccessTest {
                             channel, PlacementDriverGrpc.getStreamTsoMethod(), CallOptions.DEFAULT);
             var commands =
                     ClientCalls.blockingBidiStreamingCall(
-                            channel, FlareKvGrpc.getBatchCommandsMethod(), CallOptions.DEFAULT);
+                            channel,
+                            FlareKvInternalGrpc.getBatchCommandsMethod(),
+                            CallOptions.DEFAULT);
             var timestamp = GetTsoRequest.newBuilder().setCount(1).build();
             var gets = BatchCommandsRequest.newBuilder();
             gets.addCommandsBuilder().setId(1).getRawGetBuilder().setKey(copyFromUtf8("secret"));

@@ -50,7 +50,12 @@ public final class ScriptedServer implements AutoCloseable {
                                     credentials)
                             .maxInboundMessageSize(32 * 1024 * 1024)
                             .addTransportFilter(new CountConnections());
-            services.forEach(builder::addService);
+            for (BindableService service : services) {
+                builder.addService(service);
+                if (service instanceof ScriptedStore store) {
+                    builder.addService(store.internalService());
+                }
+            }
             return builder.build().start();
         } catch (IOException e) {
             throw new UncheckedIOException(e);

@@ -16,6 +16,7 @@ import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.DeleteRangeRequest;
 import io.flaredb.proto.kv.DeleteRangeResponse;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawBatchGetRequest;
@@ -36,6 +37,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.Swapped;
+import io.grpc.BindableService;
 import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
@@ -56,7 +58,8 @@ import org.jspecify.annotations.Nullable;
  * An in-memory store that handles each call according to the next step of a script. When the script
  * is empty, it uses a default step, which is initially to respond normally.
  */
-public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
+public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase
+        implements FlareKvInternalGrpc.AsyncService {
     /** The handling of one call. */
     public sealed interface Step {
         /** Rejects the call with a region error. */
@@ -206,6 +209,11 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                 respond(out, duplicate.apply(applied));
             }
         }
+    }
+
+    /** Returns the service of the batch stream. */
+    public BindableService internalService() {
+        return () -> FlareKvInternalGrpc.bindService(this);
     }
 
     @Override

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * What a {@link Command.Restore} does. Every step is idempotent. {@code RestoreRegionRequest} in
- * {@code kvrpc.proto} describes them.
+ * {@code kvinternal.proto} describes them.
  */
 public sealed interface RestoreStep {
     /** Stops serving, and deletes the entries that an interrupted attempt has loaded. */

@@ -2,7 +2,7 @@ package io.flaredb.rpc.auth;
 
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.PolicyDistributionGrpc;
-import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.node.AddressProbeGrpc;
@@ -64,17 +64,17 @@ public enum AccessRule {
                 FlareRegionGrpc.getCheckWritableMethod(),
                 TunnelGrpc.getCheckRouteMethod(),
                 AuthGrpc.getWhoAmIMethod());
-        KEYS.appliesTo(FlareKvGrpc.getBatchCommandsMethod());
+        KEYS.appliesTo(FlareKvInternalGrpc.getBatchCommandsMethod());
         // The target of a tunnel checks each call inside it.
         KEYS.appliesTo(TunnelGrpc.getOpenTunnelMethod());
         KEYS.appliesTo(FlareWatchGrpc.getWatchMethod(), FlareWatchGrpc.getWatchRegionMethod());
         KvMethod.values().forEach(method -> KEYS.appliesTo(method.descriptor()));
         ADMIN.appliesTo(
-                FlareKvGrpc.getExtensionGetMethod(),
-                FlareKvGrpc.getExtensionScanMethod(),
-                FlareKvGrpc.getExtensionWriteMethod(),
-                FlareKvGrpc.getExtensionRenewMethod(),
-                FlareKvGrpc.getExportExtensionsMethod(),
+                FlareKvInternalGrpc.getExtensionGetMethod(),
+                FlareKvInternalGrpc.getExtensionScanMethod(),
+                FlareKvInternalGrpc.getExtensionWriteMethod(),
+                FlareKvInternalGrpc.getExtensionRenewMethod(),
+                FlareKvInternalGrpc.getExportExtensionsMethod(),
                 PlacementDriverGrpc.getAddMemberMethod(),
                 PlacementDriverGrpc.getRemoveMemberMethod(),
                 PlacementDriverGrpc.getTransferPdLeaderMethod(),
@@ -110,9 +110,9 @@ public enum AccessRule {
                 AuthGrpc.getGrantPermissionMethod(),
                 AuthGrpc.getRevokePermissionMethod());
         NODE.appliesTo(
-                FlareKvGrpc.getTxnPrepareMethod(),
-                FlareKvGrpc.getTxnFinishMethod(),
-                FlareKvGrpc.getTxnStatusMethod(),
+                FlareKvInternalGrpc.getTxnPrepareMethod(),
+                FlareKvInternalGrpc.getTxnFinishMethod(),
+                FlareKvInternalGrpc.getTxnStatusMethod(),
                 RaftGrpc.getReplicateMethod(),
                 RaftGrpc.getHeartbeatMethod(),
                 RaftGrpc.getFetchRegionMethod(),

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.RegionError;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
@@ -43,7 +43,8 @@ public final class AuditInterceptor implements ServerInterceptor {
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
         // Key-value requests contain stored values, and stores forward them at a high rate.
         if (AccessRule.of(call.getMethodDescriptor()) != AccessRule.ADMIN
-                || FlareKvGrpc.SERVICE_NAME.equals(call.getMethodDescriptor().getServiceName())) {
+                || FlareKvInternalGrpc.SERVICE_NAME.equals(
+                        call.getMethodDescriptor().getServiceName())) {
             return next.startCall(call, headers);
         }
         AuditedCall<Q, R> audited = new AuditedCall<>(call);

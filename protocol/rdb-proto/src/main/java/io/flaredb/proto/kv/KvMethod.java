@@ -16,8 +16,9 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Describes one key-value RPC of {@code kvrpc.proto}. The constants of this class are the table
- * from which clients and stores send, bind and dispatch requests without per-operation code.
+ * Describes one key-value RPC of {@code kvrpc.proto} or {@code kvinternal.proto}. The constants of
+ * this class are the table from which clients and stores send, bind and dispatch requests without
+ * per-operation code.
  *
  * <p>Instances are immutable and are compared by identity.
  *
@@ -232,7 +233,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<TxnPrepareRequest, TxnPrepareResponse> TXN_PREPARE =
             define(
                     Kind.WRITE,
-                    FlareKvGrpc.getTxnPrepareMethod(),
+                    FlareKvInternalGrpc.getTxnPrepareMethod(),
                     TxnPrepareRequest::getContext,
                     TxnPrepareResponse::hasRegionError,
                     TxnPrepareResponse::getRegionError,
@@ -246,7 +247,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<TxnFinishRequest, TxnFinishResponse> TXN_FINISH =
             define(
                     Kind.REPEATABLE,
-                    FlareKvGrpc.getTxnFinishMethod(),
+                    FlareKvInternalGrpc.getTxnFinishMethod(),
                     TxnFinishRequest::getContext,
                     TxnFinishResponse::hasRegionError,
                     TxnFinishResponse::getRegionError,
@@ -260,7 +261,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<TxnStatusRequest, TxnStatusResponse> TXN_STATUS =
             define(
                     Kind.READ,
-                    FlareKvGrpc.getTxnStatusMethod(),
+                    FlareKvInternalGrpc.getTxnStatusMethod(),
                     TxnStatusRequest::getContext,
                     TxnStatusResponse::hasRegionError,
                     TxnStatusResponse::getRegionError);
@@ -308,7 +309,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<SnapshotStepRequest, SnapshotStepResponse> SNAPSHOT_STEP =
             define(
                     Kind.REPEATABLE,
-                    FlareKvGrpc.getSnapshotStepMethod(),
+                    FlareKvInternalGrpc.getSnapshotStepMethod(),
                     SnapshotStepRequest::getContext,
                     SnapshotStepResponse::hasRegionError,
                     SnapshotStepResponse::getRegionError);
@@ -317,7 +318,7 @@ public final class KvMethod<Q, R> {
             GET_RESTORE_STATE =
                     define(
                             Kind.READ,
-                            FlareKvGrpc.getGetRestoreStateMethod(),
+                            FlareKvInternalGrpc.getGetRestoreStateMethod(),
                             GetRestoreStateRequest::getContext,
                             GetRestoreStateResponse::hasRegionError,
                             GetRestoreStateResponse::getRegionError);
@@ -326,7 +327,7 @@ public final class KvMethod<Q, R> {
             EXPORT_EXTENSIONS =
                     define(
                             Kind.READ,
-                            FlareKvGrpc.getExportExtensionsMethod(),
+                            FlareKvInternalGrpc.getExportExtensionsMethod(),
                             ExportExtensionsRequest::getContext,
                             ExportExtensionsResponse::hasRegionError,
                             ExportExtensionsResponse::getRegionError);
@@ -334,7 +335,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<RestoreRegionRequest, RestoreRegionResponse> RESTORE_REGION =
             define(
                     Kind.REPEATABLE,
-                    FlareKvGrpc.getRestoreRegionMethod(),
+                    FlareKvInternalGrpc.getRestoreRegionMethod(),
                     RestoreRegionRequest::getContext,
                     RestoreRegionResponse::hasRegionError,
                     RestoreRegionResponse::getRegionError);
@@ -390,7 +391,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<LeaseReleaseRequest, LeaseReleaseResponse> LEASE_RELEASE =
             define(
                     Kind.REPEATABLE,
-                    FlareKvGrpc.getLeaseReleaseMethod(),
+                    FlareKvInternalGrpc.getLeaseReleaseMethod(),
                     LeaseReleaseRequest::getContext,
                     LeaseReleaseResponse::hasRegionError,
                     LeaseReleaseResponse::getRegionError);
@@ -406,7 +407,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_GET =
             define(
                     Kind.READ,
-                    FlareKvGrpc.getExtensionGetMethod(),
+                    FlareKvInternalGrpc.getExtensionGetMethod(),
                     ExtensionRequest::getContext,
                     ExtensionResponse::hasRegionError,
                     ExtensionResponse::getRegionError,
@@ -420,7 +421,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_SCAN =
             define(
                     Kind.READ,
-                    FlareKvGrpc.getExtensionScanMethod(),
+                    FlareKvInternalGrpc.getExtensionScanMethod(),
                     ExtensionRequest::getContext,
                     ExtensionResponse::hasRegionError,
                     ExtensionResponse::getRegionError);
@@ -428,7 +429,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_WRITE =
             define(
                     Kind.WRITE,
-                    FlareKvGrpc.getExtensionWriteMethod(),
+                    FlareKvInternalGrpc.getExtensionWriteMethod(),
                     ExtensionRequest::getContext,
                     ExtensionResponse::hasRegionError,
                     ExtensionResponse::getRegionError,
@@ -442,7 +443,7 @@ public final class KvMethod<Q, R> {
     public static final KvMethod<ExtensionRequest, ExtensionResponse> EXTENSION_RENEW =
             define(
                     Kind.REPEATABLE,
-                    FlareKvGrpc.getExtensionRenewMethod(),
+                    FlareKvInternalGrpc.getExtensionRenewMethod(),
                     ExtensionRequest::getContext,
                     ExtensionResponse::hasRegionError,
                     ExtensionResponse::getRegionError);

@@ -4,6 +4,7 @@ import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.server.admission.AdmissionControl;
@@ -11,18 +12,20 @@ import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.request.KvHandler;
 import io.grpc.BindableService;
 import io.grpc.ServerServiceDefinition;
+import io.grpc.ServiceDescriptor;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Serves {@code kvrpc.proto} over gRPC by binding every {@link KvMethod} and the batch stream to
- * the request handler. Thread-safe.
+ * Serves {@code kvrpc.proto} and {@code kvinternal.proto} over gRPC by binding every {@link
+ * KvMethod} and the batch stream to the request handler. Thread-safe.
  */
-public final class KvService implements BindableService {
+public final class KvService {
     /** The status of a call that was not admitted in time. */
     public static final Status OVERLOADED =
             Status.RESOURCE_EXHAUSTED.withDescription(
@@ -51,14 +54,23 @@ public final class KvService implements BindableService {
         return responseBudget;
     }
 
-    @Override
-    public ServerServiceDefinition bindService() {
-        var service = ServerServiceDefinition.builder(FlareKvGrpc.getServiceDescriptor());
-        KvMethod.values().forEach(method -> bindUnary(service, method));
-        return service.addMethod(
-                        FlareKvGrpc.getBatchCommandsMethod(),
-                        ServerCalls.asyncBidiStreamingCall(this::openStream))
-                .build();
+    /** Returns the public and the internal service. */
+    public List<BindableService> services() {
+        var internal =
+                bindUnaryMethods(FlareKvInternalGrpc.getServiceDescriptor())
+                        .addMethod(
+                                FlareKvInternalGrpc.getBatchCommandsMethod(),
+                                ServerCalls.asyncBidiStreamingCall(this::openStream));
+        return List.of(
+                bindUnaryMethods(FlareKvGrpc.getServiceDescriptor())::build, internal::build);
+    }
+
+    private ServerServiceDefinition.Builder bindUnaryMethods(ServiceDescriptor descriptor) {
+        var service = ServerServiceDefinition.builder(descriptor);
+        KvMethod.values().stream()
+                .filter(method -> descriptor.getMethods().contains(method.descriptor()))
+                .forEach(method -> bindUnary(service, method));
+        return service;
     }
 
     private <Q, R> void bindUnary(ServerServiceDefinition.Builder service, KvMethod<Q, R> method) {

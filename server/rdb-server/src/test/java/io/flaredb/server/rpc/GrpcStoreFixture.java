@@ -15,10 +15,12 @@ import io.flaredb.server.TestStores;
 import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.traffic.RequestErrors;
+import io.grpc.BindableService;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
 
@@ -50,15 +52,15 @@ final class GrpcStoreFixture implements AutoCloseable {
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         EventLoops loops = new EventLoops();
         service = new KvService(node.handler(), limits.maxUnsentBytes(), loops);
+        var admission = new AdmissionControl(loops, options.environment(), new RequestErrors());
+        List<BindableService> services = new ArrayList<>();
+        service.services().forEach(kv -> services.add(admission.guard(kv, KvService.OVERLOADED)));
+        services.add(new WatchService(node.watches()));
         server =
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
                         options.environment(),
-                        List.of(
-                                new AdmissionControl(
-                                                loops, options.environment(), new RequestErrors())
-                                        .guard(service, KvService.OVERLOADED),
-                                new WatchService(node.watches())),
+                        services,
                         Duration.ofSeconds(5),
                         loops);
         channel =

@@ -17,6 +17,7 @@ import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
@@ -165,11 +166,12 @@ class RequestPathTest {
     void everyRpcHasATableEntry() {
         List<MethodDescriptor<?, ?>> described = new ArrayList<>();
         KvMethod.values().forEach(method -> described.add(method.descriptor()));
-        described.add(FlareKvGrpc.getBatchCommandsMethod());
+        described.add(FlareKvInternalGrpc.getBatchCommandsMethod());
 
-        assertThat(described)
-                .containsExactlyInAnyOrderElementsOf(
-                        FlareKvGrpc.getServiceDescriptor().getMethods());
+        var declared = new ArrayList<>(FlareKvGrpc.getServiceDescriptor().getMethods());
+        declared.addAll(FlareKvInternalGrpc.getServiceDescriptor().getMethods());
+
+        assertThat(described).containsExactlyInAnyOrderElementsOf(declared);
         assertThat(KvMethod.values().stream().filter(method -> method.batching() != null))
                 .hasSameSizeAs(BatchCommand.getDescriptor().getOneofs().getFirst().getFields());
     }
@@ -359,7 +361,7 @@ class RequestPathTest {
 
         ClientCalls.blockingServerStreamingCall(
                         store.channel(),
-                        FlareKvGrpc.getBatchCommandsMethod(),
+                        FlareKvInternalGrpc.getBatchCommandsMethod(),
                         CallOptions.DEFAULT,
                         message.build())
                 .forEachRemaining(unused -> {});
@@ -422,7 +424,7 @@ class RequestPathTest {
         BatchResponse response =
                 ClientCalls.blockingUnaryCall(
                                 store.channel(),
-                                FlareKvGrpc.getBatchCommandsMethod(),
+                                FlareKvInternalGrpc.getBatchCommandsMethod(),
                                 CallOptions.DEFAULT.withDeadlineAfter(20, TimeUnit.SECONDS),
                                 BatchCommandsRequest.newBuilder()
                                         .addCommands(batching.wrapRequest(1, request))

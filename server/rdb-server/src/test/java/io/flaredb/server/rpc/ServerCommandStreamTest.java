@@ -14,7 +14,7 @@ import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.Conflict;
-import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
@@ -103,7 +103,7 @@ class ServerCommandStreamTest {
         @SuppressWarnings("NullAway")
         Stream(boolean slow) {
             this.slow = slow;
-            FlareKvGrpc.newStub(store.channel()).batchCommands(this);
+            FlareKvInternalGrpc.newStub(store.channel()).batchCommands(this);
         }
 
         @Override

@@ -10,6 +10,7 @@ import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CommandError;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.rpc.ByteStrings;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -17,18 +18,22 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Fuzzes the key-value service, {@code kvrpc.proto}. */
+/** Fuzzes the key-value services, {@code kvrpc.proto} and {@code kvinternal.proto}. */
 public final class KvRpcTarget extends StoreRpcTarget {
     public KvRpcTarget(Path directory) {
-        super(FlareKvGrpc.getServiceDescriptor(), directory);
+        super(
+                List.of(
+                        FlareKvGrpc.getServiceDescriptor(),
+                        FlareKvInternalGrpc.getServiceDescriptor()),
+                directory);
     }
 
     /** Adds one of each request that an etcd port sends to the leader of its key space. */
     @Override
     List<Message> samples(MethodDescriptor<?, ?> method) {
         List<Message> samples = new ArrayList<>(super.samples(method));
-        if (method == FlareKvGrpc.getExtensionScanMethod()
-                || method == FlareKvGrpc.getExtensionWriteMethod()) {
+        if (method == FlareKvInternalGrpc.getExtensionScanMethod()
+                || method == FlareKvInternalGrpc.getExtensionWriteMethod()) {
             var request =
                     ExtensionRequest.newBuilder()
                             .mergeFrom(samples.getFirst())
@@ -52,7 +57,7 @@ public final class KvRpcTarget extends StoreRpcTarget {
     void call(MethodDescriptor<?, ?> method, List<byte[]> requests)
             throws InvalidProtocolBufferException {
         List<byte[]> responses = checkedCall(method, requests);
-        if (method == FlareKvGrpc.getBatchCommandsMethod()) {
+        if (method == FlareKvInternalGrpc.getBatchCommandsMethod()) {
             for (byte[] batch : responses) {
                 for (BatchResponse response :
                         BatchCommandsResponse.parseFrom(batch).getResponsesList()) {

@@ -27,6 +27,7 @@ import io.flaredb.it.overload.KeyGroup.Api;
 import io.flaredb.it.overload.RequestGenerator.Stage;
 import io.flaredb.it.process.Node;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.testlog.TestSeed;
@@ -103,6 +104,7 @@ class ExpensiveRequestsIT {
     private static List<MethodDescriptor> methods() {
         return Stream.of(
                         FlareKvGrpc.getServiceDescriptor(),
+                        FlareKvInternalGrpc.getServiceDescriptor(),
                         FlareWatchGrpc.getServiceDescriptor(),
                         KVGrpc.getServiceDescriptor(),
                         WatchGrpc.getServiceDescriptor(),

@@ -4,7 +4,7 @@ import io.flaredb.net.connect.ConnectionRejection;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
-import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
@@ -77,7 +77,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         this.owner = owner;
         this.call =
                 channel.newCall(
-                        FlareKvGrpc.getBatchCommandsMethod(),
+                        FlareKvInternalGrpc.getBatchCommandsMethod(),
                         CallOptions.DEFAULT.withOnReadyThreshold(READY_BYTES));
     }
 

@@ -103,7 +103,10 @@ class AccessDeniedTest extends SingleStoreFixture {
 
     private void intercept(ServerInterceptor interceptor) {
         storeServer.close();
-        storeServer = ScriptedServer.start(() -> ServerInterceptors.intercept(store, interceptor));
+        storeServer =
+                ScriptedServer.start(
+                        () -> ServerInterceptors.intercept(store, interceptor),
+                        () -> ServerInterceptors.intercept(store.internalService(), interceptor));
         placement.everythingOn(storeServer.address());
     }
 

@@ -15,7 +15,7 @@ import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.net.flow.CongestionWindow;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
-import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvInternalGrpc;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
@@ -131,7 +131,7 @@ class SlowStoreTest extends ReplicatedFixture {
     void backlogFailsDefinitelyWithoutBeingQueuedAgain() {
         CompletableFuture<BatchCommandsRequest> first = new CompletableFuture<>();
         serve(
-                new FlareKvGrpc.FlareKvImplBase() {
+                new FlareKvInternalGrpc.FlareKvInternalImplBase() {
                     @Override
                     public StreamObserver<BatchCommandsRequest> batchCommands(
                             StreamObserver<BatchCommandsResponse> out) {

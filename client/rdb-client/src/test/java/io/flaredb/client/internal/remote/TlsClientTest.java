@@ -288,7 +288,11 @@ class TlsClientTest {
 
     private ScriptedServer server(ServerCredentials credentials) {
         ScriptedServer server =
-                ScriptedServer.start(credentials, authenticated(placement), authenticated(store));
+                ScriptedServer.start(
+                        credentials,
+                        authenticated(placement),
+                        authenticated(store),
+                        authenticated(store.internalService()));
         resources.add(server);
         return server;
     }

@@ -142,7 +142,10 @@ class WriteOutcomeTest extends SingleStoreFixture {
                     }
                 };
         storeServer.close();
-        storeServer = ScriptedServer.start(() -> ServerInterceptors.intercept(store, full));
+        storeServer =
+                ScriptedServer.start(
+                        () -> ServerInterceptors.intercept(store, full),
+                        () -> ServerInterceptors.intercept(store.internalService(), full));
         placement.everythingOn(storeServer.address());
 
         assertUnavailable(
