@@ -90,6 +90,18 @@ public interface FlareDb extends AutoCloseable {
         return EmbeddedLoader.open(dataDir, options, store);
     }
 
+    /**
+     * Returns a view of this client whose calls have another time limit. It shares everything else
+     * with the client, and is cheap enough for a single call: {@code
+     * db.withTimeout(Duration.ofMillis(200)).cas().get(key)}. Closing a view has no effect.
+     *
+     * <p>The requests that acquire and renew locks, elections and leases keep the client's timeout.
+     *
+     * @param timeout as in {@link FlareDbOptions#withTimeout}
+     * @throws InvalidRequestException if the timeout is not between 1 ms and 1 day
+     */
+    FlareDb withTimeout(Duration timeout);
+
     /** Returns the raw key space, in which the last write wins. */
     RawKv raw();
 

@@ -2,6 +2,7 @@ package io.flaredb.spring;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.recipe.FlareDbLock;
 import io.flaredb.client.recipe.Recipes;
 import java.time.Duration;
 import java.util.UUID;
@@ -12,14 +13,12 @@ import org.springframework.util.Assert;
  * A Spring Integration registry of reentrant, cluster-wide locks. Thread-safe.
  *
  * <p>The registry uses memory only for keys that a thread holds or waits for, and the client renews
- * held locks. The application therefore never has to expire or renew a lock. Two registries with
- * the same prefix exclude each other like two processes.
+ * held locks. The application therefore never has to expire or renew a lock.
  */
 public final class FlareDbLockRegistry implements LockRegistry<FlareDbLock> {
     private final Recipes recipes;
     private final String prefix;
     private final Duration ttl;
-    private final LocalLockTable table = new LocalLockTable();
 
     /**
      * Creates a registry. Sends no request.
@@ -55,10 +54,6 @@ public final class FlareDbLockRegistry implements LockRegistry<FlareDbLock> {
                                 .formatted(lockKey.getClass().getName()));
         String key = lockKey.toString();
         Assert.doesNotContain(key, "\0", "a lock key must not contain U+0000");
-        return new FlareDbLock(prefix + key, recipes.lock(prefix + key, ttl), table);
-    }
-
-    int keysInUse() {
-        return table.size();
+        return recipes.reentrantLock(prefix + key, ttl);
     }
 }

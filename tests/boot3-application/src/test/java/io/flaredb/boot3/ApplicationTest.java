@@ -3,9 +3,9 @@ package io.flaredb.boot3;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.recipe.FlareDbLock;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.junit.WithFlareDb;
-import io.flaredb.spring.FlareDbLock;
 import io.flaredb.spring.FlareDbLockRegistry;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;

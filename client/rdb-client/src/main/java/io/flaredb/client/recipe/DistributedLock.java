@@ -19,7 +19,7 @@ import java.util.Optional;
  * same time get it in any order. A crashed holder or waiter delays the others by at most its TTL.
  *
  * <p>This object holds no resources. Each call is a separate contender, also within one thread: the
- * lock is not reentrant.
+ * lock is not reentrant. {@link Recipes#reentrantLock} is.
  */
 public interface DistributedLock {
     /**

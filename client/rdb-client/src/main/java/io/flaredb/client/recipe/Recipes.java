@@ -47,6 +47,18 @@ public interface Recipes {
         return lock(StrictUtf8.encode("name", name), ttl);
     }
 
+    /** Returns a reentrant lock with the {@linkplain #DEFAULT_TTL default TTL}. */
+    default FlareDbLock reentrantLock(String name) {
+        return reentrantLock(name, DEFAULT_TTL);
+    }
+
+    /**
+     * Returns {@link #lock(String, Duration)} as a reentrant {@link
+     * java.util.concurrent.locks.Lock}. All of a client's results for one name are interchangeable,
+     * and use memory only while a thread holds or awaits the lock.
+     */
+    FlareDbLock reentrantLock(String name, Duration ttl);
+
     /** Returns the election with this name and the {@linkplain #DEFAULT_TTL default TTL}. */
     default Election election(Bytes name) {
         return election(name, DEFAULT_TTL);

@@ -5,6 +5,10 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.ScanOptions;
+import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchObserver;
+import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Futures;
 import java.util.Collection;
 import java.util.List;
@@ -22,9 +26,11 @@ import java.util.function.Supplier;
  */
 public final class AsyncTypedKv<V> {
     private final AsyncCasKv cas;
+    private final AsyncWatches watches;
     private final EntryMapper<V> mapper;
 
-    AsyncTypedKv(AsyncCasKv cas, EntryMapper<V> mapper) {
+    AsyncTypedKv(AsyncCasKv cas, AsyncWatches watches, EntryMapper<V> mapper) {
+        this.watches = watches;
         this.cas = cas;
         this.mapper = mapper;
     }
@@ -110,8 +116,15 @@ public final class AsyncTypedKv<V> {
                 all -> all.stream().map(stored -> mapper.entry(stored, options)).toList());
     }
 
+    /** See {@link TypedKv#watch(WatchOptions, WatchObserver)}. */
+    public CompletableFuture<Watch> watch(
+            WatchOptions options, WatchObserver<TypedEvent<V>> listener) {
+        return Futures.started(
+                () -> watches.watch(mapper.range(), options, mapper.adapt(listener)));
+    }
+
     /** Unlike {@code thenApply} alone, does not wrap a failure in a {@code CompletionException}. */
-    private static <A, T> CompletableFuture<T> map(
+    static <A, T> CompletableFuture<T> map(
             Supplier<CompletableFuture<A>> operation, Function<A, T> function) {
         return Futures.completeOn(Runnable::run, Futures.started(operation).thenApply(function));
     }

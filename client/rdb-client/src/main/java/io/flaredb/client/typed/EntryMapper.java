@@ -2,11 +2,15 @@ package io.flaredb.client.typed;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.text.StrictUtf8;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchListener;
+import io.flaredb.client.watch.WatchObserver;
 import java.nio.charset.StandardCharsets;
 import java.util.Collection;
 import java.util.Collections;
@@ -17,10 +21,31 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
 
-/** Converts between the keys and values of a view and the stored ones. */
-record EntryMapper<V>(Bytes prefix, Codec<V> codec) {
+/**
+ * Converts between the keys and values of a view and the stored ones.
+ *
+ * @param prefix is prepended to each key
+ * @param requiredPrefix starts every stored key of the view. It is {@code prefix}, or longer.
+ */
+record EntryMapper<V>(Bytes prefix, Bytes requiredPrefix, Codec<V> codec) {
     Bytes encodeKey(String key) {
+        Bytes stored = withPrefix(key);
+        if (!stored.startsWith(requiredPrefix)) {
+            throw new InvalidRequestException(
+                    "key %s is outside the view; it must start with %s"
+                            .formatted(
+                                    describe(stored.slice(prefix.size())),
+                                    describe(requiredPrefix.slice(prefix.size()))));
+        }
+        return stored;
+    }
+
+    private Bytes withPrefix(String key) {
         return prefix.concat(StrictUtf8.encode("key", key));
+    }
+
+    EntryMapper<V> startingWith(String keyPrefix) {
+        return new EntryMapper<>(prefix, encodeKey(keyPrefix), codec);
     }
 
     /** An increment creates a missing key, which another codec could not read. */
@@ -49,12 +74,13 @@ record EntryMapper<V>(Bytes prefix, Codec<V> codec) {
     /** An empty bound selects the start or the end of the view. */
     KeyRange range(String startInclusive, String endExclusive) {
         return new KeyRange(
-                encodeKey(startInclusive),
-                endExclusive.isEmpty() ? range().endExclusive() : encodeKey(endExclusive));
+                        withPrefix(startInclusive),
+                        endExclusive.isEmpty() ? Bytes.EMPTY : withPrefix(endExclusive))
+                .intersect(range());
     }
 
     KeyRange range() {
-        return KeyRange.startingWith(prefix);
+        return KeyRange.startingWith(requiredPrefix);
     }
 
     Bytes encode(String key, V value) {
@@ -104,6 +130,31 @@ record EntryMapper<V>(Bytes prefix, Codec<V> codec) {
         Map<String, TypedEntry<V>> entries = new LinkedHashMap<>();
         stored.forEach((key, value) -> entries.put(decodeKey(key), entry(key, value)));
         return Collections.unmodifiableMap(entries);
+    }
+
+    WatchListener adapt(WatchObserver<TypedEvent<V>> listener) {
+        Objects.requireNonNull(listener, "listener");
+        return new WatchListener() {
+            @Override
+            public void onEvent(WatchEvent event) {
+                listener.onEvent(new TypedEvent<>(EntryMapper.this, event));
+            }
+
+            @Override
+            public void onError(Throwable error) {
+                listener.onError(error);
+            }
+
+            @Override
+            public void onDisconnected(FlareDbException cause) {
+                listener.onDisconnected(cause);
+            }
+
+            @Override
+            public void onReconnected() {
+                listener.onReconnected();
+            }
+        };
     }
 
     /** Unlike {@link Bytes#toString}, shows the whole key and keeps non-ASCII text readable. */

@@ -7,6 +7,7 @@ import io.flaredb.client.recipe.PrefixCache;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * A local copy of the keys of a {@link TypedKv}, which a watch keeps current. It has the guarantees
@@ -48,6 +49,16 @@ public final class TypedCache<V> implements AutoCloseable {
         return cache.entries().entrySet().stream()
                 .map(each -> mapper.entry(each.getKey(), each.getValue()))
                 .toList();
+    }
+
+    /** Waits until the cache has every acknowledged write. See {@link PrefixCache#sync}. */
+    public void sync() {
+        cache.sync();
+    }
+
+    /** The non-blocking form of {@link #sync}. */
+    public CompletableFuture<Void> syncAsync() {
+        return cache.syncAsync();
     }
 
     /** Returns false while the cache is reconnecting or reloading, and after it has failed. */

@@ -8,7 +8,6 @@ import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbException;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
@@ -16,9 +15,9 @@ import io.flaredb.client.internal.text.StrictUtf8;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.snapshot.Snapshot;
+import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.watch.Watch;
-import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchObserver;
 import io.flaredb.client.watch.WatchOptions;
@@ -54,23 +53,44 @@ public final class TypedKv<V> {
     private final FlareDb db;
     private final CasKv cas;
     private final EntryMapper<V> mapper;
+    private final boolean stale;
 
-    private TypedKv(FlareDb db, CasKv cas, EntryMapper<V> mapper) {
+    private TypedKv(FlareDb db, boolean stale, EntryMapper<V> mapper) {
         this.db = db;
-        this.cas = cas;
+        this.cas = stale ? db.cas().stale() : db.cas();
+        this.stale = stale;
         this.mapper = mapper;
     }
 
     /** The same as {@link FlareDb#typed}. */
     public static <V> TypedKv<V> of(FlareDb db, String prefix, Codec<V> codec) {
         Objects.requireNonNull(codec, "codec");
-        return new TypedKv<>(
-                db, db.cas(), new EntryMapper<>(StrictUtf8.encode("prefix", prefix), codec));
+        Bytes encoded = StrictUtf8.encode("prefix", prefix);
+        return new TypedKv<>(db, false, new EntryMapper<>(encoded, encoded, codec));
+    }
+
+    /**
+     * Returns the part of this view whose keys start with a prefix, for example to scan, count,
+     * watch or cache it. The keys stay the same, so they include that prefix. Any other key causes
+     * an {@link InvalidRequestException}.
+     */
+    public TypedKv<V> startingWith(String keyPrefix) {
+        return new TypedKv<>(db, stale, mapper.startingWith(keyPrefix));
+    }
+
+    /** Returns this view with another time limit. See {@link FlareDb#withTimeout}. */
+    public TypedKv<V> withTimeout(Duration timeout) {
+        return new TypedKv<>(db.withTimeout(timeout), stale, mapper);
     }
 
     /** Returns this view within a transaction. One transaction may use several views. */
     public TypedTransaction<V> in(Transaction tx) {
         return new TypedTransaction<>(tx, mapper);
+    }
+
+    /** Returns this view within an asynchronous transaction. */
+    public AsyncTypedTransaction<V> in(AsyncTransaction tx) {
+        return new AsyncTypedTransaction<>(tx, mapper);
     }
 
     /** Reads a key, if it exists. See {@link CasKv#get}. */
@@ -179,12 +199,12 @@ public final class TypedKv<V> {
      * catch ends the watch.
      */
     public Watch watch(WatchOptions options, WatchObserver<TypedEvent<V>> listener) {
-        return db.watches().watch(mapper.range(), options, adapt(listener));
+        return db.watches().watch(mapper.range(), options, mapper.adapt(listener));
     }
 
     /** Like {@link #watch(WatchOptions, WatchObserver)}, for one key. */
     public Watch watch(String key, WatchOptions options, WatchObserver<TypedEvent<V>> listener) {
-        return db.watches().watch(mapper.encodeKey(key), options, adapt(listener));
+        return db.watches().watch(mapper.encodeKey(key), options, mapper.adapt(listener));
     }
 
     /** Loads a cache with the {@linkplain Recipes#DEFAULT_CACHE_BYTES default size limit}. */
@@ -194,7 +214,7 @@ public final class TypedKv<V> {
 
     /** Loads a local copy of the view. See {@link Recipes#cache(Bytes, long)}. */
     public TypedCache<V> cache(long maxBytes) {
-        return new TypedCache<>(mapper, db.recipes().cache(mapper.prefix(), maxBytes));
+        return new TypedCache<>(mapper, db.recipes().cache(mapper.requiredPrefix(), maxBytes));
     }
 
     /** Registers a key with the {@linkplain Recipes#DEFAULT_TTL default TTL}. */
@@ -247,7 +267,7 @@ public final class TypedKv<V> {
 
     /** Returns a view whose reads are spread over all replicas. See {@link CasKv#stale}. */
     public TypedKv<V> stale() {
-        return new TypedKv<>(db, cas.stale(), mapper);
+        return new TypedKv<>(db, true, mapper);
     }
 
     /** Returns the keys of this view as they are in a snapshot. */
@@ -257,31 +277,6 @@ public final class TypedKv<V> {
 
     /** Returns the non-blocking form of the data operations. */
     public AsyncTypedKv<V> async() {
-        return new AsyncTypedKv<>(cas.async(), mapper);
-    }
-
-    private WatchListener adapt(WatchObserver<TypedEvent<V>> listener) {
-        Objects.requireNonNull(listener, "listener");
-        return new WatchListener() {
-            @Override
-            public void onEvent(WatchEvent event) {
-                listener.onEvent(new TypedEvent<>(mapper, event));
-            }
-
-            @Override
-            public void onError(Throwable error) {
-                listener.onError(error);
-            }
-
-            @Override
-            public void onDisconnected(FlareDbException cause) {
-                listener.onDisconnected(cause);
-            }
-
-            @Override
-            public void onReconnected() {
-                listener.onReconnected();
-            }
-        };
+        return new AsyncTypedKv<>(cas.async(), db.watches().async(), mapper);
     }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.client.typed;
 
-import io.flaredb.client.Expiry;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.transaction.Transaction;
 import java.util.Collection;
@@ -14,13 +13,12 @@ import java.util.Optional;
  *
  * @param <V> the type of the values
  */
-public final class TypedTransaction<V> {
+public final class TypedTransaction<V> extends TypedTransactionWriter<V> {
     private final Transaction tx;
-    private final EntryMapper<V> mapper;
 
     TypedTransaction(Transaction tx, EntryMapper<V> mapper) {
+        super(tx, mapper);
         this.tx = tx;
-        this.mapper = mapper;
     }
 
     /** Reads a key, if it exists. See {@link Transaction#get}. */
@@ -35,7 +33,12 @@ public final class TypedTransaction<V> {
 
     /** Reads all entries of the view, in key order. */
     public List<TypedEntry<V>> scan() {
-        return scan("", "", ScanOptions.DEFAULT);
+        return scan(ScanOptions.DEFAULT);
+    }
+
+    /** Like {@link #scan()}, with a limit, in reverse or without values. */
+    public List<TypedEntry<V>> scan(ScanOptions options) {
+        return scan("", "", options);
     }
 
     /** Reads a range of the view. An empty bound selects its start or its end. */
@@ -44,20 +47,5 @@ public final class TypedTransaction<V> {
         return tx.scan(mapper.range(startInclusive, endExclusive), options).stream()
                 .map(entry -> mapper.entry(entry, options))
                 .toList();
-    }
-
-    /** Writes a key, and keeps its expiry. */
-    public void put(String key, V value) {
-        put(key, value, Expiry.keep());
-    }
-
-    /** Writes a key, and sets or clears its expiry. */
-    public void put(String key, V value, Expiry expiry) {
-        tx.put(mapper.encodeKey(key), mapper.encode(key, value), expiry);
-    }
-
-    /** Deletes a key if it exists. */
-    public void delete(String key) {
-        tx.delete(mapper.encodeKey(key));
     }
 }

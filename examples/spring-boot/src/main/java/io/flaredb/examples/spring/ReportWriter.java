@@ -2,9 +2,9 @@ package io.flaredb.examples.spring;
 
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.recipe.FlareDbLock;
 import io.flaredb.client.typed.TypedEntry;
 import io.flaredb.client.typed.TypedKv;
-import io.flaredb.spring.FlareDbLock;
 import io.flaredb.spring.FlareDbLockRegistry;
 import jakarta.annotation.PreDestroy;
 import java.util.List;

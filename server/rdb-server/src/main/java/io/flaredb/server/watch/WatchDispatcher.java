@@ -54,13 +54,15 @@ final class WatchDispatcher {
      * @param scanKey where the initial state continues, or null if there is none to read
      * @param position where the changes continue, or null to start at the end of the history
      * @param infrequentProgress whether the progress interval is extended
+     * @param sync whether a response must report that the watch has caught up
      */
     record Subscription(
             CallerIdentity caller,
             KeyRange range,
             @Nullable Bytes scanKey,
             @Nullable WatchPosition position,
-            boolean infrequentProgress) {}
+            boolean infrequentProgress,
+            boolean sync) {}
 
     private final WatchPageReader pages;
     private final WatchAdmission admission;
@@ -280,6 +282,9 @@ final class WatchDispatcher {
         /** Ends the stream without further events. */
         private @Nullable Throwable failure;
 
+        /** Null unless the stream must still report that it has reached this position. */
+        private @Nullable HistoryPosition syncPosition;
+
         private long lastSentNanos = clock.nanoTime();
 
         private long pageBytes;
@@ -341,6 +346,10 @@ final class WatchDispatcher {
             if (subscription.position() != null) {
                 watcher.resumeAt(subscription.position(), pages.logEnd(region.peer()));
             }
+            if (subscription.sync()) {
+                syncPosition = pages.appliedEnd(region.peer());
+                region.whenDispatched(syncPosition, this::schedule);
+            }
         }
 
         void redirect(RegionException error) {
@@ -398,6 +407,11 @@ final class WatchDispatcher {
                     scheduler.awaitMemory(this);
                 }
                 mustRespond |= wasScanning && !current.isScanning(); // a page may be empty
+            }
+            if (syncPosition != null && current.hasReached(syncPosition)) {
+                syncPosition = null;
+                response.setSynced(true);
+                mustRespond = true;
             }
             // Decide now: under constant writes, the watcher has new work when it is next served.
             if (redirect != null && !current.hasWork()) {

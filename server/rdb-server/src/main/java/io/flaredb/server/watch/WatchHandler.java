@@ -141,7 +141,8 @@ public final class WatchHandler implements AutoCloseable {
                 CompletableFuture.completedFuture(peer)
                         .thenCompose(this::markWatched)
                         .thenCompose(unused -> peer.readIndex(Consistency.READ_INDEX));
-        if (subscription.position() == null) { // a new watch starts after every acknowledged commit
+        // A commit can be acknowledged before this region has applied it.
+        if (subscription.position() == null || subscription.sync()) {
             readable =
                     readable.thenCompose(unused ->
                             lockWaits.awaitIntents(
@@ -182,20 +183,31 @@ public final class WatchHandler implements AutoCloseable {
         }
         Bytes start = range.startInclusive();
         boolean infrequent = request.getInfrequentProgress();
+        boolean sync = request.getSync();
         if (!request.hasPosition()) {
             return new Subscription(
-                    caller, range, request.getInitialState() ? start : null, null, infrequent);
+                    caller,
+                    range,
+                    request.getInitialState() ? start : null,
+                    null,
+                    infrequent,
+                    sync);
         }
         WatchPosition position = request.getPosition();
         if (!position.hasScanKey()) {
-            return new Subscription(caller, range, null, position, infrequent);
+            return new Subscription(caller, range, null, position, infrequent, sync);
         }
         Bytes scanKey = bound("scan_key", position.getScanKey());
         if (scanKey.compareTo(start) <= 0) { // the client has no key yet, so it needs no history
-            return new Subscription(caller, range, start, null, infrequent);
+            return new Subscription(caller, range, start, null, infrequent, sync);
         }
         return new Subscription(
-                caller, range, range.contains(scanKey) ? scanKey : null, position, infrequent);
+                caller,
+                range,
+                range.contains(scanKey) ? scanKey : null,
+                position,
+                infrequent,
+                sync);
     }
 
     private static Bytes bound(String field, ByteString key) {

@@ -60,6 +60,12 @@ final class WatchPageReader {
                         + engine.applyState(peer.id()).historyOffset());
     }
 
+    /** Returns the position after the changes that a replica has applied. */
+    HistoryPosition appliedEnd(RegionPeer peer) {
+        var applied = engine.applyState(peer.id());
+        return HistoryPosition.afterEntry(applied.appliedIndex() + applied.historyOffset());
+    }
+
     /**
      * Reads the first page of a range. Never blocks.
      *

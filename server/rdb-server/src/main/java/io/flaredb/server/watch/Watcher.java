@@ -290,6 +290,11 @@ final class Watcher {
         return WatchMessages.position(versionBase, currentPosition(), scanKey);
     }
 
+    /** Returns whether the initial state and the changes before a position are delivered. */
+    boolean hasReached(HistoryPosition end) {
+        return scanKey == null && !currentPosition().isBefore(end);
+    }
+
     private HistoryPosition currentPosition() {
         return pendingUntil != null || historyLost
                 ? position

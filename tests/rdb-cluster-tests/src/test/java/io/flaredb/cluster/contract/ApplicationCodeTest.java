@@ -190,6 +190,9 @@ class ApplicationCodeTest {
         return Stream.of(
                 Named.of("put", () -> db.cas().put(INNER, VALUE)),
                 Named.of("compare-and-swap", () -> db.cas().put(INNER, 0, VALUE)),
+                Named.of(
+                        "put through a view",
+                        () -> db.withTimeout(Duration.ofMinutes(1)).cas().put(INNER, VALUE)),
                 Named.of("increment", () -> db.cas().increment(INNER, 1)),
                 Named.of("update", () -> db.cas().update(INNER, old -> VALUE)),
                 Named.of("batch", () -> db.cas().batch(List.of(CasOperation.put(INNER, VALUE)))),

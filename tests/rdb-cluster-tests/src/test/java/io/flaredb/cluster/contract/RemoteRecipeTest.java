@@ -15,12 +15,15 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.recipe.RecipeClient;
+import io.flaredb.client.internal.recipe.RecipeResources;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.recipe.DistributedLock;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
@@ -41,6 +44,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -126,10 +130,11 @@ class RemoteRecipeTest extends RecipeContract {
         FlareDb client = otherClient();
         try (Timer timer = new Timer("slow-contender");
                 ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
-            RecipeClient slow =
+            RecipeResources slow =
                     recipes(client, new GatedWatches(client.watches().async(), gate), timer);
             HeldLock first = lock(db, name).acquire();
-            CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
+            CompletableFuture<HeldLock> waiter =
+                    locksOf(slow).async().lock(name, LONG_TTL).acquire();
             awaitTrue(() -> keysOf(name).size() == 2);
             List<Future<?>> fast = new ArrayList<>();
             for (int i = 0; i < 3; i++) {
@@ -170,9 +175,10 @@ class RemoteRecipeTest extends RecipeContract {
         FlareDb client = otherClient();
         try (Timer timer = new Timer("delayed-contender")) {
             GatedWatches watches = new GatedWatches(client.watches().async(), gate);
-            RecipeClient slow = recipes(client, watches, timer);
+            RecipeResources slow = recipes(client, watches, timer);
             db.cas().put(name, utf8("first holder"));
-            CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
+            CompletableFuture<HeldLock> waiter =
+                    locksOf(slow).async().lock(name, LONG_TTL).acquire();
             long secondToken;
             try {
                 awaitTrue(() -> {
@@ -305,8 +311,8 @@ class RemoteRecipeTest extends RecipeContract {
     void holderWithAStalledWatchNoticesThatItsLockWasBroken() throws Exception {
         Bytes name = utf8("stalled");
         try (Timer timer = new Timer("stalled-holder")) {
-            RecipeClient stalled = recipes(db, new SilentWatches(), timer);
-            HeldLock held = stalled.lock(name, Duration.ofSeconds(2)).acquire();
+            RecipeResources stalled = recipes(db, new SilentWatches(), timer);
+            HeldLock held = locksOf(stalled).lock(name, Duration.ofSeconds(2)).acquire();
 
             db.cas().delete(name, held.token());
 
@@ -321,15 +327,14 @@ class RemoteRecipeTest extends RecipeContract {
         FlareDb reader = otherClient();
         try (Timer timer = new Timer("unconfirmed-holder")) {
             AsyncWatches watches = reader.watches().async();
-            RecipeClient recipes =
-                    new RecipeClient(
+            RecipeResources recipes =
+                    new RecipeResources(
                             (AsyncCasClient) reader.cas().async(),
                             (AsyncLeaseClient) db.leases().async(),
                             watches,
-                            watches,
                             timer,
-                            LocalCluster.CLIENT_OPTIONS);
-            HeldLock held = recipes.lock(name, Duration.ofSeconds(1)).acquire();
+                            ForkJoinPool.commonPool());
+            HeldLock held = locksOf(recipes).lock(name, Duration.ofSeconds(1)).acquire();
 
             reader.close(); // the lease can still be renewed
 
@@ -351,7 +356,7 @@ class RemoteRecipeTest extends RecipeContract {
                         events.incrementAndGet();
                     }
                 };
-        List<RecipeClient> clients = new ArrayList<>();
+        List<RecipeResources> clients = new ArrayList<>();
         try (Timer timer = new Timer("long-queue");
                 FlareDb shared =
                         FlareDb.connect(
@@ -361,7 +366,7 @@ class RemoteRecipeTest extends RecipeContract {
             List<CompletableFuture<HeldLock>> waiters = new ArrayList<>();
             for (int i = 0; i < count; i++) {
                 clients.add(recipes(shared, shared.watches().async(), timer));
-                waiters.add(clients.getLast().async().lock(name, LONG_TTL).acquire());
+                waiters.add(locksOf(clients.getLast()).async().lock(name, LONG_TTL).acquire());
                 awaitTrue(() -> keysOf(name).size() == waiters.size() + 1);
             }
             List<CompletableFuture<HeldLock>> leaving = waiters.subList(40, 50);
@@ -375,7 +380,7 @@ class RemoteRecipeTest extends RecipeContract {
             held.close();
 
             assertThat(events.get() / count).as("events per acquisition").isLessThan(60);
-            clients.forEach(RecipeClient::close);
+            clients.forEach(RecipeResources::close);
         }
     }
 
@@ -394,14 +399,22 @@ class RemoteRecipeTest extends RecipeContract {
         }
     }
 
-    private static RecipeClient recipes(FlareDb client, AsyncWatches watches, Timer timer) {
-        return new RecipeClient(
+    private static RecipeResources recipes(FlareDb client, AsyncWatches watches, Timer timer) {
+        return new RecipeResources(
                 (AsyncCasClient) client.cas().async(),
                 (AsyncLeaseClient) client.leases().async(),
                 watches,
-                watches,
                 timer,
-                LocalCluster.CLIENT_OPTIONS);
+                ForkJoinPool.commonPool());
+    }
+
+    private static Recipes locksOf(RecipeResources resources) {
+        FlareDbOptions options = LocalCluster.CLIENT_OPTIONS;
+        return new RecipeClient(
+                resources,
+                new SilentWatches(),
+                OperationRunner.direct(options, new OperationRunner.Lifecycle(options)),
+                options.timeout());
     }
 
     /** Holds back the first write, and therefore all later events, until a future completes. */

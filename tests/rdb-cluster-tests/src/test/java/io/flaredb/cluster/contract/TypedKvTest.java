@@ -13,6 +13,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.ScanOptions;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Leadership;
@@ -80,6 +81,125 @@ class TypedKvTest {
         if (cluster != null) {
             cluster.close();
         }
+    }
+
+    @Test
+    void longerPrefixSelectsAPartOfTheViewWithTheSameKeys() throws Exception {
+        List.of("ada/1", "ada/2", "ada0", "bob/1").forEach(key -> numbers.put(key, 1L));
+        TypedKv<Long> ada = numbers.startingWith("ada/");
+        var watched = new CompletableFuture<String>();
+
+        try (var cache = ada.cache();
+                var watch =
+                        ada.async()
+                                .watch(WatchOptions.DEFAULT, event -> watched.complete(event.key()))
+                                .join()) {
+            assertThat(ada.count()).isEqualTo(2);
+            assertThat(ada.async().count().join()).isEqualTo(2);
+            assertThat(ada.scan()).extracting(TypedEntry::key).containsExactly("ada/1", "ada/2");
+            assertThat(ada.scan("ada/2", "z", ScanOptions.DEFAULT))
+                    .extracting(TypedEntry::key)
+                    .containsExactly("ada/2");
+            assertThat(ada.scan("b", "c", ScanOptions.DEFAULT)).isEmpty();
+            assertThat(db.transaction(tx -> ada.in(tx).scan()).value()).hasSize(2);
+            assertThat(cache.entries())
+                    .extracting(TypedEntry::key)
+                    .containsExactly("ada/1", "ada/2");
+            numbers.put("bob/2", 1L);
+            ada.put("ada/3", 1L);
+            assertThat(watched.get()).isEqualTo("ada/3");
+        }
+        assertThatThrownBy(() -> ada.get("1"))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessage("key \"1\" is outside the view; it must start with \"ada/\"");
+    }
+
+    @Test
+    void viewTakesPartInAnAsynchronousTransaction() {
+        numbers.put("a", 1L);
+        numbers.put("b", 2L);
+
+        var seen =
+                db.transactionAsync(
+                                tx -> {
+                                    var view = numbers.in(tx);
+                                    return view.get("a")
+                                            .thenCompose(a -> {
+                                                view.put("c", a.orElseThrow().value() + 2);
+                                                view.delete("a");
+                                                return view.scan(ScanOptions.DEFAULT)
+                                                        .thenCombine(
+                                                                view.batchGet(List.of("a", "c")),
+                                                                (all, some) ->
+                                                                        List.of(
+                                                                                all.size(),
+                                                                                some.size()));
+                                            });
+                                })
+                        .join();
+
+        assertThat(seen.value()).containsExactly(2, 1);
+        assertThat(numbers.scan()).extracting(TypedEntry::value).containsExactly(2L, 3L);
+    }
+
+    @Test
+    void timeoutOfAViewAppliesOnlyToItsCalls() {
+        FlareDb hurried = db.withTimeout(Duration.ofMillis(1));
+
+        assertThatThrownBy(() -> hurried.transactionAsync(tx -> new CompletableFuture<>()).join())
+                .hasCauseInstanceOf(UnavailableException.class)
+                .hasMessageContaining("1 ms");
+        hurried.close();
+
+        numbers.put("a", 1L);
+        assertThat(numbers.withTimeout(Duration.ofMinutes(1)).get("a")).isPresent();
+        assertThatThrownBy(() -> db.withTimeout(Duration.ZERO))
+                .hasMessageContaining("between 1 ms and 1 day");
+    }
+
+    @Test
+    void cacheHasEveryEarlierWriteAfterASync() {
+        try (var cache = numbers.cache()) {
+            for (long i = 0; i < 50; i++) {
+                long value = i;
+                db.transaction(tx -> {
+                    numbers.in(tx).put("a", value);
+                    return null;
+                });
+                db.cas().put(utf8("outside"), utf8("later")); // the stream has no event for it
+                cache.sync();
+                assertThat(cache.get("a").orElseThrow().value()).isEqualTo(value);
+
+                numbers.delete("b", numbers.put("b", value));
+                cache.syncAsync().join();
+                assertThat(cache.get("b")).isEmpty();
+            }
+        }
+    }
+
+    @Test
+    void syncWaitsForTheListenersAndEndsWithTheCache() {
+        var entered = new CompletableFuture<Void>();
+        var gate = new CompletableFuture<Void>();
+        var cache = numbers.cache();
+        cache.addListener((key, entry) -> {
+            entered.complete(null);
+            gate.join();
+        });
+        numbers.put("a", 1L);
+        entered.join();
+        numbers.put("b", 1L);
+
+        var first = cache.syncAsync();
+        var second = cache.syncAsync();
+        numbers.get("b");
+        assertThat(first).isNotDone();
+        cache.close();
+
+        assertThatThrownBy(first::join).hasCauseInstanceOf(RequestRejectedException.class);
+        assertThatThrownBy(second::join).hasCauseInstanceOf(RequestRejectedException.class);
+        assertThatThrownBy(cache::sync).hasMessage("this cache is closed");
+        gate.complete(null);
     }
 
     @Test

@@ -34,16 +34,11 @@ public final class ApplicationCode {
     }
 
     /**
-     * Returns the context of the stages that depend on an operation that the current thread starts.
-     * They stay in the thread's scope.
+     * Returns an executor for the stages that depend on an operation that the current thread
+     * starts. They stay in the thread's scope.
      */
-    public static ApplicationCode continuation() {
-        return new ApplicationCode(CURRENT_SCOPE.get());
-    }
-
-    /** Returns an executor whose tasks run in the {@link #continuation} of the current thread. */
     public static Executor continuingOn(Executor executor) {
-        ApplicationCode stages = continuation();
+        ApplicationCode stages = new ApplicationCode(CURRENT_SCOPE.get());
         return task -> executor.execute(() -> stages.run(task));
     }
 

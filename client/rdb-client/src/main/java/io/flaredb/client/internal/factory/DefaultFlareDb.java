@@ -18,14 +18,11 @@ import io.flaredb.client.internal.blocking.BlockingRawClient;
 import io.flaredb.client.internal.blocking.BlockingTransaction;
 import io.flaredb.client.internal.blocking.BlockingTsoClient;
 import io.flaredb.client.internal.blocking.BlockingWatchClient;
-import io.flaredb.client.internal.concurrent.CallbackPool;
-import io.flaredb.client.internal.keepalive.LeaseRenewer;
 import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.operation.AsyncTsoClient;
 import io.flaredb.client.internal.operation.AsyncWatchClient;
-import io.flaredb.client.internal.operation.KeepAliveSender;
 import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.operation.PerKeyUpdateQueue;
 import io.flaredb.client.internal.recipe.RecipeClient;
@@ -34,11 +31,9 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.snapshot.SnapshotClient;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.transaction.ConflictQueue;
 import io.flaredb.client.internal.transaction.TransactionRunner;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.transport.ClientThreads;
-import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.snapshot.Snapshot;
@@ -55,40 +50,19 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
 public final class DefaultFlareDb implements FlareDb {
-    private static final int LEASE_LOSS_THREADS = 32;
-    private static final int LEASE_COMPLETION_THREADS = 8;
-    private static final int MAX_LOCK_OPERATIONS = 1 << 20;
-
-    private final Backend backend;
-    private final Timer timer;
-
-    /**
-     * Serves leases and locks. The other timer can run the application's code, such as a token
-     * supplier.
-     */
-    private final Timer leaseTimer;
-
-    /** Has separate permits, so that an application at its in-flight limit keeps its locks. */
-    private final OperationRunner.Lifecycle lockLifecycle;
-
-    private final CallbackPool leaseLossCallbacks;
-    private final CallbackPool leaseCompletions;
-    private final WatchManager lockWatchManager;
-    private final RetryLoop retry;
-    private final OperationRunner.Lifecycle lifecycle;
+    private final ClientResources shared;
+    private final FlareDbOptions options;
+    private final boolean isView;
     private final RawKv raw;
     private final CasKv cas;
     private final TransactionRunner transactions;
     private final TransactionRunner asyncTransactions;
     private final Executor executor;
-    private final WatchManager watchManager;
     private final Watches watches;
-    private final LeaseRenewer renewer;
     private final Leases leases;
     private final RecipeClient recipes;
     private final Tso tso;
@@ -143,31 +117,31 @@ public final class DefaultFlareDb implements FlareDb {
         Timer timer = timers.apply(timerThreadName);
         try {
             return new DefaultFlareDb(
-                    backend.apply(timer),
-                    timer,
-                    timers.apply("flaredb-lease-timer"),
+                    new ClientResources(
+                            backend.apply(timer),
+                            timer,
+                            timers.apply("flaredb-lease-timer"),
+                            options,
+                            deadlines),
                     options,
-                    deadlines);
+                    /* isView= */ false);
         } catch (RuntimeException | Error e) {
             timer.close();
             throw e;
         }
     }
 
-    private DefaultFlareDb(
-            Backend backend,
-            Timer timer,
-            Timer leaseTimer,
-            FlareDbOptions options,
-            Function<Duration, Deadline> deadlines) {
-        this.backend = backend;
-        this.timer = timer;
-        this.retry = new RetryLoop(timer);
-        this.lifecycle = new OperationRunner.Lifecycle(options, deadlines);
-        OperationRunner direct = OperationRunner.direct(options, lifecycle);
-        OperationRunner dispatching = OperationRunner.dispatching(options, lifecycle);
+    /** Creates only objects without state, so a view can serve a single call. */
+    private DefaultFlareDb(ClientResources shared, FlareDbOptions options, boolean isView) {
+        this.shared = shared;
+        this.options = options;
+        this.isView = isView;
         this.executor = options.executor();
-        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
+        Backend backend = shared.backend;
+        RetryLoop retry = shared.retry;
+        PerKeyUpdateQueue updates = shared.updates;
+        OperationRunner direct = OperationRunner.direct(options, shared.lifecycle);
+        OperationRunner dispatching = direct.dispatching();
         KvSender kv = backend.kv();
         KvSender coordinationKv = backend.coordinationKv();
         Function<KvSender, RawKv> rawOver =
@@ -204,7 +178,6 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
                         executor,
                         casOver.apply(kv.stale()));
-        ConflictQueue conflicts = new ConflictQueue(timer);
         this.transactions =
                 new TransactionRunner(
                         backend,
@@ -212,7 +185,7 @@ public final class DefaultFlareDb implements FlareDb {
                                 kv.forBlockingCallers(), kv, direct, retry, updates, executor),
                         direct,
                         retry,
-                        conflicts,
+                        shared.conflicts,
                         Runnable::run);
         this.asyncTransactions =
                 new TransactionRunner(
@@ -220,57 +193,21 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, direct, retry, updates, executor),
                         dispatching,
                         retry,
-                        conflicts,
+                        shared.conflicts,
                         executor);
-        this.watchManager = WatchManager.forBlockingListeners(backend, timer, options.metrics());
+        var directWatches = new AsyncWatchClient(shared.watchManager, direct);
         this.watches =
                 new BlockingWatchClient(
-                        new AsyncWatchClient(watchManager, direct),
-                        new AsyncWatchClient(watchManager, dispatching));
-        this.leaseTimer = leaseTimer;
-        this.leaseLossCallbacks =
-                new CallbackPool(
-                        "flaredb-lease-lost", LEASE_LOSS_THREADS, Duration.ZERO, leaseTimer);
-        this.leaseCompletions =
-                new CallbackPool(
-                        "flaredb-lease-result",
-                        LEASE_COMPLETION_THREADS,
-                        Duration.ZERO,
-                        leaseTimer);
-        Executor leaseExecutor = leaseCompletions.relayTo(executor);
-        Supplier<Duration> coordinationTimeout =
-                () -> backend.coordinationTimeout(options.timeout());
-        this.renewer =
-                new LeaseRenewer(
-                        new KeepAliveSender(coordinationKv, options, coordinationTimeout),
-                        leaseTimer::after,
-                        System::nanoTime,
-                        leaseLossCallbacks,
-                        leaseExecutor,
-                        options.metrics());
+                        directWatches, new AsyncWatchClient(shared.watchManager, dispatching));
         this.leases =
                 new BlockingLeaseClient(
-                        new AsyncLeaseClient(coordinationKv, direct, renewer),
+                        new AsyncLeaseClient(coordinationKv, direct, shared.renewer),
                         new AsyncLeaseClient(
                                 coordinationKv,
-                                OperationRunner.dispatching(
-                                        options.withExecutor(leaseExecutor), lifecycle),
-                                renewer),
+                                direct.dispatchingOn(shared.leaseExecutor),
+                                shared.renewer),
                         executor);
-        this.lockLifecycle =
-                new OperationRunner.Lifecycle(options.withMaxInFlight(MAX_LOCK_OPERATIONS));
-        this.lockWatchManager = WatchManager.forLocks(backend, leaseTimer, options.metrics());
-        OperationRunner forLocks =
-                OperationRunner.direct(options, lockLifecycle).withTimeout(coordinationTimeout);
-        this.recipes =
-                new RecipeClient(
-                        new AsyncCasClient(
-                                coordinationKv, coordinationKv, forLocks, retry, updates, executor),
-                        new AsyncLeaseClient(coordinationKv, forLocks, renewer),
-                        new AsyncWatchClient(watchManager, direct),
-                        new AsyncWatchClient(lockWatchManager, forLocks),
-                        leaseTimer,
-                        options);
+        this.recipes = new RecipeClient(shared.recipes, directWatches, direct, options.timeout());
         this.tso =
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
@@ -284,6 +221,11 @@ public final class DefaultFlareDb implements FlareDb {
 
     ExtensionClient extensions() {
         return extensions;
+    }
+
+    @Override
+    public FlareDb withTimeout(Duration timeout) {
+        return new DefaultFlareDb(shared, options.withTimeout(timeout), /* isView= */ true);
     }
 
     @Override
@@ -354,17 +296,8 @@ public final class DefaultFlareDb implements FlareDb {
 
     @Override
     public void close() {
-        recipes.close();
-        lifecycle.close();
-        lockLifecycle.close();
-        lockWatchManager.close();
-        watchManager.close();
-        renewer.close();
-        leaseLossCallbacks.close();
-        leaseCompletions.close();
-        retry.close();
-        backend.close();
-        leaseTimer.close();
-        timer.close();
+        if (!isView) {
+            shared.close();
+        }
     }
 }

@@ -20,6 +20,7 @@ import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
@@ -86,8 +87,13 @@ public final class OperationRunner {
     }
 
     /** Returns a runner for the asynchronous API, whose dependent stages may block. */
-    public static OperationRunner dispatching(FlareDbOptions options, Lifecycle lifecycle) {
-        return new OperationRunner(options, lifecycle, options.executor(), options::timeout);
+    public OperationRunner dispatching() {
+        return dispatchingOn(options.executor());
+    }
+
+    /** Like {@link #dispatching}, with another executor than the application's. */
+    public OperationRunner dispatchingOn(Executor executor) {
+        return new OperationRunner(options, lifecycle, executor, timeout);
     }
 
     /**
@@ -193,8 +199,10 @@ public final class OperationRunner {
         CompletableFuture<T> result = new CompletableFuture<>();
         // An immediate rejection needs no dispatch. A result does, even from an embedded store,
         // because a dependent stage may block or recursively start further operations.
-        boolean sameThread = completionExecutor == null || running.isCompletedExceptionally();
-        ApplicationCode stages = sameThread ? null : ApplicationCode.continuation();
+        Executor stages =
+                completionExecutor == null || running.isCompletedExceptionally()
+                        ? null
+                        : ApplicationCode.continuingOn(completionExecutor);
         running.whenComplete((value, error) -> {
             lifecycle.permits.release();
             if (measured) {
@@ -202,11 +210,19 @@ public final class OperationRunner {
                         .operationCompleted(
                                 name, resultName(value, error), System.nanoTime() - startNanos);
             }
-            Runnable completion = () -> complete(result, value, mapper, error, options.executor());
+            Runnable completion =
+                    () ->
+                            complete(
+                                    result,
+                                    value,
+                                    mapper,
+                                    error,
+                                    Objects.requireNonNullElse(
+                                            completionExecutor, options.executor()));
             if (stages == null) {
                 completion.run();
             } else {
-                Futures.dispatch(options.executor(), () -> stages.run(completion));
+                Futures.dispatch(stages, completion);
             }
         });
         return result;

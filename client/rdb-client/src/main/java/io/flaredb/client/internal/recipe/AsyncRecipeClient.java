@@ -5,6 +5,7 @@ import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.AsyncElection;
@@ -20,7 +21,6 @@ import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -33,24 +33,21 @@ import org.jspecify.annotations.Nullable;
 
 /** Implements {@link AsyncRecipes} for both remote and embedded backends. Thread-safe. */
 final class AsyncRecipeClient implements AsyncRecipes {
-    private final LockManager locks;
-    private final KeyRegistration.Client registrations;
+    private final RecipeResources shared;
     private final AsyncWatches watches;
-    private final Timer timer;
+    private final OperationRunner runner;
     private final Duration requestTimeout;
     private final Executor completionExecutor;
 
     AsyncRecipeClient(
-            LockManager locks,
-            KeyRegistration.Client registrations,
+            RecipeResources shared,
             AsyncWatches watches,
-            Timer timer,
+            OperationRunner runner,
             Duration requestTimeout,
             Executor completionExecutor) {
-        this.locks = locks;
-        this.registrations = registrations;
+        this.shared = shared;
         this.watches = watches;
-        this.timer = timer;
+        this.runner = runner;
         this.requestTimeout = requestTimeout;
         this.completionExecutor = completionExecutor;
     }
@@ -100,7 +97,10 @@ final class AsyncRecipeClient implements AsyncRecipes {
 
             @Override
             public CompletableFuture<Optional<ElectedLeader>> leader() {
-                return deliver(locks.cas.get(name), ElectionObserver::toLeader, unused -> {});
+                return deliver(
+                        runner.start("cas_get", deadline -> shared.locks.cas.read(name, deadline)),
+                        ElectionObserver::toLeader,
+                        unused -> {});
             }
 
             @Override
@@ -123,7 +123,12 @@ final class AsyncRecipeClient implements AsyncRecipes {
         Objects.requireNonNull(value, "value");
         Objects.requireNonNull(ttl, "ttl");
         return deliver(
-                new KeyRegistration(registrations, key, value, ttl, Deadline.after(requestTimeout))
+                new KeyRegistration(
+                                shared.registrations,
+                                key,
+                                value,
+                                ttl,
+                                Deadline.after(requestTimeout))
                         .start(),
                 registration -> registration,
                 Registration::closeAsync);
@@ -137,7 +142,8 @@ final class AsyncRecipeClient implements AsyncRecipes {
                             "the cache's limit is " + maxBytes + " bytes; it must be positive"));
         }
         return deliver(
-                new WatchedCache(prefix, maxBytes).load(watches, timer, requestTimeout),
+                new WatchedCache(prefix, maxBytes, runner)
+                        .load(watches, shared.timer, requestTimeout),
                 cache -> cache,
                 PrefixCache::close);
     }
@@ -152,7 +158,7 @@ final class AsyncRecipeClient implements AsyncRecipes {
         if (problem != null) {
             return CompletableFuture.failedFuture(new InvalidRequestException(problem));
         }
-        LockRequest request = new LockRequest(locks, keys, ttl, published, timeoutNanos);
+        LockRequest request = new LockRequest(shared.locks, keys, ttl, published, timeoutNanos);
         CompletableFuture<T> result =
                 deliver(request.start(), mapper, held -> held.ifPresent(LockHold::release));
         result.whenComplete((value, error) -> request.cancel());

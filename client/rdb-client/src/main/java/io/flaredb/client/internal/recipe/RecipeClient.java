@@ -1,10 +1,8 @@
 package io.flaredb.client.internal.recipe;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.internal.blocking.FutureWaiter;
-import io.flaredb.client.internal.operation.AsyncCasClient;
-import io.flaredb.client.internal.operation.AsyncLeaseClient;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.AsyncElection;
 import io.flaredb.client.recipe.AsyncRecipes;
@@ -12,6 +10,7 @@ import io.flaredb.client.recipe.DistributedLock;
 import io.flaredb.client.recipe.ElectedLeader;
 import io.flaredb.client.recipe.Election;
 import io.flaredb.client.recipe.ElectionListener;
+import io.flaredb.client.recipe.FlareDbLock;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.recipe.PrefixCache;
@@ -19,40 +18,34 @@ import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
-import io.flaredb.net.flow.Timer;
 import java.time.Duration;
 import java.util.Optional;
 
 /** Implements {@link Recipes} by waiting for the futures of {@link AsyncRecipes}. Thread-safe. */
 public final class RecipeClient implements Recipes {
-    private final LockManager locks;
+    private final LocalLockTable owners;
     private final AsyncRecipes direct;
     private final AsyncRecipes async;
 
     /**
-     * Creates the client. The interfaces must not block, and must complete their futures on the
-     * thread that has the result, so that a busy executor cannot delay a lock.
+     * Creates the client.
      *
-     * @param watches serves caches and observers
-     * @param lockWatches serves locks and registrations, whose listeners never block
+     * @param watches serves caches and observers, and completes its futures directly
+     * @param runner completes its futures directly
      */
     public RecipeClient(
-            AsyncCasClient cas,
-            AsyncLeaseClient leases,
+            RecipeResources shared,
             AsyncWatches watches,
-            AsyncWatches lockWatches,
-            Timer timer,
-            FlareDbOptions options) {
-        this.locks = new LockManager(cas, leases, lockWatches, timer, options.executor());
-        var registrations =
-                new KeyRegistration.Client(cas, leases, lockWatches, timer, locks.executor);
+            OperationRunner runner,
+            Duration timeout) {
+        this.owners = shared.owners;
+        this.direct = new AsyncRecipeClient(shared, watches, runner, timeout, Runnable::run);
+        this.async = new AsyncRecipeClient(shared, watches, runner, timeout, shared.locks.executor);
+    }
 
-        this.direct =
-                new AsyncRecipeClient(
-                        locks, registrations, watches, timer, options.timeout(), Runnable::run);
-        this.async =
-                new AsyncRecipeClient(
-                        locks, registrations, watches, timer, options.timeout(), locks.executor);
+    @Override
+    public FlareDbLock reentrantLock(String name, Duration ttl) {
+        return new ThreadOwnedLock(name, lock(name, ttl), owners);
     }
 
     @Override
@@ -121,13 +114,5 @@ public final class RecipeClient implements Recipes {
     @Override
     public AsyncRecipes async() {
         return async;
-    }
-
-    /**
-     * Ends all waits for locks, and marks all held locks as lost. Must be called before the
-     * connections are closed. Blocks for at most a second.
-     */
-    public void close() {
-        locks.close();
     }
 }

@@ -6,8 +6,11 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.blocking.FutureWaiter;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.watcher.InternalListener;
+import io.flaredb.client.internal.watcher.RangeWatcher;
 import io.flaredb.client.recipe.CacheListener;
 import io.flaredb.client.recipe.PrefixCache;
 import io.flaredb.client.watch.AsyncWatches;
@@ -36,6 +39,7 @@ final class WatchedCache implements PrefixCache, InternalListener {
 
     private final Bytes prefix;
     private final long maxBytes;
+    private final OperationRunner runner;
 
     /** Its monitor makes {@link #entries} see a reload completely or not at all. */
     private final RangeMirror mirror;
@@ -48,7 +52,8 @@ final class WatchedCache implements PrefixCache, InternalListener {
     private volatile boolean synced;
     private volatile boolean connected = true;
 
-    WatchedCache(Bytes prefix, long maxBytes) {
+    WatchedCache(Bytes prefix, long maxBytes, OperationRunner runner) {
+        this.runner = runner;
         this.prefix = prefix;
         this.maxBytes = maxBytes;
         this.mirror = new RangeMirror(KeyRange.startingWith(prefix));
@@ -179,6 +184,26 @@ final class WatchedCache implements PrefixCache, InternalListener {
         synchronized (mirror) {
             return Collections.unmodifiableNavigableMap(new TreeMap<>(mirror.entries()));
         }
+    }
+
+    @Override
+    public void sync() {
+        FutureWaiter.read(sync(runner));
+    }
+
+    @Override
+    public CompletableFuture<Void> syncAsync() {
+        return sync(runner.dispatching());
+    }
+
+    private CompletableFuture<Void> sync(OperationRunner on) {
+        return on.start(
+                "cache_sync",
+                deadline -> {
+                    checkUsable();
+                    return watch.thenCompose(
+                            established -> ((RangeWatcher) established).sync(deadline));
+                });
     }
 
     @Override

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.ApplicationCode;
 import io.flaredb.client.internal.cursor.CursorState;
@@ -37,9 +38,12 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ConcurrentNavigableMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -87,7 +91,14 @@ public final class RangeWatcher implements WatchConsumer.Source {
     private volatile @Nullable Throwable unreportedFailure;
     private volatile @Nullable WatchCursor cursor; // null until the watch is established
 
+    /** The calls of {@link #sync} are numbered from 1. */
+    private final AtomicLong lastSync = new AtomicLong();
+
+    private final ConcurrentNavigableMap<Long, CompletableFuture<Void>> syncs =
+            new ConcurrentSkipListMap<>();
+
     // Only tasks use the following fields.
+    private long lastStartedSync;
     private final Queue<WatchEvent> undelivered = new ArrayDeque<>();
     private final List<Runnable> afterEstablishment = new ArrayList<>();
     private @Nullable WatchProgress progress;
@@ -193,6 +204,9 @@ public final class RangeWatcher implements WatchConsumer.Source {
         private boolean disconnected;
         private @Nullable RegionStream serving; // the stream whose next response is awaited
 
+        private long streamSync; // the last sync before the stream was requested
+        private long finishedSync;
+
         private @Nullable Backoff backoff; // null while the stream works
         private @Nullable Deadline rejectionDeadline;
 
@@ -236,9 +250,17 @@ public final class RangeWatcher implements WatchConsumer.Source {
 
         private void open(Deadline deadline) {
             SubrangeState state = progress().subrange(start);
+            streamSync = lastStartedSync;
+            boolean sync = finishedSync < streamSync;
             then(
                     transport
-                            .open(start, region -> WatchProgress.request(state, region), deadline)
+                            .open(
+                                    start,
+                                    region ->
+                                            WatchProgress.request(state, region).toBuilder()
+                                                    .setSync(sync)
+                                                    .build(),
+                                    deadline)
                             .thenApply(RangeWatcher.this::track),
                     stream -> onOpened(stream, deadline),
                     this::onFailure);
@@ -305,6 +327,22 @@ public final class RangeWatcher implements WatchConsumer.Source {
                         }
                     });
             progress().advance(start, response);
+            if (response.getSynced()) {
+                finishedSync = streamSync;
+            }
+            reopenForSync();
+        }
+
+        /**
+         * Concurrent syncs share the next stream, so they cannot keep each other from finishing.
+         */
+        void reopenForSync() {
+            RegionStream stream = serving;
+            if (stream != null && finishedSync == streamSync && streamSync < lastStartedSync) {
+                serving = null;
+                release(stream);
+                connect(reconnectDeadline());
+            }
         }
 
         /** Replaces two streams to a merged region with one, as soon as their positions meet. */
@@ -327,7 +365,9 @@ public final class RangeWatcher implements WatchConsumer.Source {
             release(stream);
             boolean isLeft = start.compareTo(neighbor.start) < 0;
             subranges.remove(isLeft ? neighbor.start : start);
-            (isLeft ? this : neighbor).connect(reconnectDeadline());
+            Subrange united = isLeft ? this : neighbor;
+            united.finishedSync = Math.min(finishedSync, neighbor.finishedSync);
+            united.connect(reconnectDeadline());
             return true;
         }
 
@@ -485,6 +525,12 @@ public final class RangeWatcher implements WatchConsumer.Source {
             if (consumer != null) {
                 consumer.onProgress(reached);
             }
+            finishSyncs();
+            return true;
+        }
+        if (lastStartedSync < lastSync.get()) {
+            lastStartedSync = lastSync.get();
+            subranges.values().forEach(Subrange::reopenForSync);
             return true;
         }
         Runnable task = tasks.poll();
@@ -492,6 +538,58 @@ public final class RangeWatcher implements WatchConsumer.Source {
             task.run();
         }
         return task != null;
+    }
+
+    /**
+     * Completes when the listener has received every change that was acknowledged before this call.
+     * The position of an idle stream can be seconds old, so each stream is reopened, which makes
+     * its store confirm the leadership and report when the stream has caught up. The watch must be
+     * established.
+     */
+    public CompletableFuture<Void> sync(Deadline deadline) {
+        CompletableFuture<Void> synced = new CompletableFuture<>();
+        synchronized (syncs) { // a task must not see the number before the future
+            long number = lastSync.get() + 1;
+            syncs.put(number, synced);
+            lastSync.set(number);
+            var unused = synced.whenComplete((done, error) -> syncs.remove(number));
+        }
+        manager.timer()
+                .poll(
+                        synced,
+                        deadline.remainingNanos(),
+                        () -> 0,
+                        () ->
+                                synced.completeExceptionally(
+                                        new UnavailableException(
+                                                "the watch of "
+                                                        + describe(range)
+                                                        + " has not caught up"
+                                                        + deadline.timeoutSuffix())));
+        if (ended.get()) { // end() may have missed this call
+            failSyncs();
+        }
+        resume();
+        return synced;
+    }
+
+    private void finishSyncs() {
+        if (!syncs.isEmpty() && !progress().isLoading()) {
+            long finished =
+                    subranges.values().stream()
+                            .mapToLong(each -> each.finishedSync)
+                            .min()
+                            .orElseThrow();
+            syncs.headMap(finished, true).values().forEach(each -> each.complete(null));
+        }
+    }
+
+    private void failSyncs() {
+        syncs.values()
+                .forEach(each ->
+                        each.completeExceptionally(
+                                new RequestRejectedException(
+                                        "the watch of " + describe(range) + " has ended")));
     }
 
     private void reportFailure() {
@@ -543,6 +641,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
         }
         streams.forEach(this::release);
         manager.unregister(this);
+        failSyncs();
         return true;
     }
 }

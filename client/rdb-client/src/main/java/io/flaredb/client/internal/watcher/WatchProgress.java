@@ -44,6 +44,11 @@ final class WatchProgress {
         return new LazyCursor(() -> state);
     }
 
+    /** Returns whether an initial state or a resync is incomplete. */
+    boolean isLoading() {
+        return syncPending;
+    }
+
     SubrangeState subrange(Bytes start) {
         return subranges.get(indexOf(start));
     }

@@ -32,7 +32,8 @@ class OperationRunnerTest {
         FlareDbOptions options = FlareDbOptions.defaults().withExecutor(failing(failure));
         CompletableFuture<String> running = new CompletableFuture<>();
         CompletableFuture<String> result =
-                OperationRunner.dispatching(options, new OperationRunner.Lifecycle(options))
+                OperationRunner.direct(options, new OperationRunner.Lifecycle(options))
+                        .dispatching()
                         .start(d -> running);
 
         running.complete("done");

@@ -6,8 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.cursor.LazyCursor;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import java.util.ArrayList;
@@ -23,7 +25,14 @@ class WatchedCacheTest {
             });
     private static final KeyRange BEFORE_M = new KeyRange(Bytes.EMPTY, utf8("m"));
 
-    private final WatchedCache cache = new WatchedCache(Bytes.EMPTY, 700); // five entries
+    private final WatchedCache cache =
+            new WatchedCache(
+                    Bytes.EMPTY,
+                    700,
+                    OperationRunner.direct(
+                            FlareDbOptions.defaults(),
+                            new OperationRunner.Lifecycle(
+                                    FlareDbOptions.defaults()))); // five entries
     private final List<String> changes = new ArrayList<>();
 
     @BeforeEach

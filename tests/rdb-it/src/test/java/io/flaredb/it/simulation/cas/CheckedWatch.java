@@ -3,9 +3,11 @@ package io.flaredb.it.simulation.cas;
 import static io.flaredb.it.simulation.world.World.MILLISECOND;
 import static io.flaredb.it.simulation.world.World.SECOND;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.watcher.RangeWatcher;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
@@ -113,6 +115,30 @@ final class CheckedWatch {
             session.watcher.close();
             session = null;
         }
+    }
+
+    /** Starts a sync, and runs a check at the moment at which it succeeds. */
+    void sync(Runnable check) {
+        if (session != null && session.isEstablished) {
+            process.trace(name + " starts a sync");
+            ((RangeWatcher) session.watcher)
+                    .sync(Deadline.after(Duration.ofSeconds(10)))
+                    .thenRun(check);
+        }
+    }
+
+    /** Returns the last change of a key that a resync has not discarded. */
+    WatchEvent.@Nullable Change lastChangeOf(KeyHistory key) {
+        for (Delivery each : deliveries.reversed()) {
+            if (each.event() instanceof WatchEvent.Resync resync && key.isIn(resync.range())) {
+                return null;
+            }
+            if (each.event() instanceof WatchEvent.Change change
+                    && change.key().equals(Bytes.utf8(key.name))) {
+                return change;
+            }
+        }
+        return null;
     }
 
     /** Ends the pauses and restarts. Call it after the faults. */

@@ -62,7 +62,7 @@ final class KeyHistory {
         this.name = name;
     }
 
-    private static long orderOf(Kind kind, long version) {
+    static long orderOf(Kind kind, long version) {
         return 2 * version + (kind == Kind.PUT ? 0 : 1);
     }
 

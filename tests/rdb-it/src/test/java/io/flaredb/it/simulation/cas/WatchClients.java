@@ -49,6 +49,31 @@ public final class WatchClients {
             world.pick(open).restart();
         } else if (world.chance(0.1)) {
             open.remove(world.random().nextInt(open.size())).close();
+        } else if (world.chance(0.3)) {
+            CheckedWatch watch = world.pick(open);
+            long startNanos = world.nowNanos();
+            watch.sync(() -> {
+                world.reached("watch synced");
+                writers.keys.stream()
+                        .filter(key -> key.isIn(watch.range))
+                        .forEach(key -> checkSynced(watch, key, startNanos));
+            });
+        }
+    }
+
+    /** A sync must cover every change that a client knew of when it started. */
+    private void checkSynced(CheckedWatch watch, KeyHistory key, long startNanos) {
+        KeyHistory.Change known = key.lastKnownBefore(startNanos);
+        WatchEvent.Change last = watch.lastChangeOf(key);
+        boolean isBehind =
+                last == null
+                        ? watch.hasInitialState
+                                && key.hasExistedThroughout(startNanos, world.nowNanos())
+                        : known != null
+                                && KeyHistory.orderOf(DeliveryChecker.kindOf(last), last.version())
+                                        < known.order();
+        if (isBehind) {
+            world.fail(watch + " has finished a sync without the " + known + " of " + key);
         }
     }
 

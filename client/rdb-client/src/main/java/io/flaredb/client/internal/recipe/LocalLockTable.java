@@ -1,4 +1,4 @@
-package io.flaredb.spring;
+package io.flaredb.client.internal.recipe;
 
 import io.flaredb.client.recipe.HeldLock;
 import java.util.concurrent.ConcurrentHashMap;
@@ -7,8 +7,8 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The in-process state of one registry's locks. Every hold and every attempt retains its entry, and
- * the last release removes it. Thread-safe.
+ * The in-process state of one client's reentrant locks. Every hold and every attempt retains its
+ * entry, and the last release removes it. Thread-safe.
  */
 final class LocalLockTable {
     static final class LocalLock {

@@ -1,0 +1,36 @@
+package io.flaredb.client.typed;
+
+import io.flaredb.client.Expiry;
+import io.flaredb.client.transaction.TransactionWriter;
+
+/**
+ * The writes of a typed view within a blocking or asynchronous transaction. They never block. See
+ * {@link TransactionWriter}. Thread-safe.
+ *
+ * @param <V> the type of the values
+ */
+public abstract sealed class TypedTransactionWriter<V>
+        permits TypedTransaction, AsyncTypedTransaction {
+    private final TransactionWriter tx;
+    final EntryMapper<V> mapper;
+
+    TypedTransactionWriter(TransactionWriter tx, EntryMapper<V> mapper) {
+        this.tx = tx;
+        this.mapper = mapper;
+    }
+
+    /** Writes a key, and keeps its expiry. */
+    public void put(String key, V value) {
+        put(key, value, Expiry.keep());
+    }
+
+    /** Writes a key, and sets or clears its expiry. */
+    public void put(String key, V value, Expiry expiry) {
+        tx.put(mapper.encodeKey(key), mapper.encode(key, value), expiry);
+    }
+
+    /** Deletes a key if it exists. */
+    public void delete(String key) {
+        tx.delete(mapper.encodeKey(key));
+    }
+}
