@@ -41,6 +41,7 @@ final class Coverage {
                     "lease revoked",
                     "watch event Put",
                     "watch resumed from a cursor",
+                    "watch synced",
                     "snapshot installed",
                     "entries applied in one batch",
                     "entry committed before the leader stores it",
