@@ -8,8 +8,8 @@ import io.flaredb.cli.output.StdoutWriter;
 import io.flaredb.cli.training.TrainingCluster;
 import io.flaredb.cli.training.TrainingLoad;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.node.DevServer;
 import io.flaredb.node.NodeDirectory;
+import io.flaredb.node.NodeServer;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.StoreOptions;
@@ -91,15 +91,14 @@ final class AotTrainCommand implements Callable<Integer> {
     }
 
     private void train(Path directory) {
-        try (DevServer server =
-                new DevServer(
+        try (NodeServer server =
+                NodeServer.startAlone(
                         new NodeDirectory(directory),
-                        ANY_PORT,
                         ANY_PORT,
                         StoreOptions.defaults(),
                         PdOptions.defaults(),
                         this::reportFailure)) {
-            COMMANDS.forEach(command -> run(server.pdAddress(), command));
+            COMMANDS.forEach(command -> run(server.address(), command));
             TrainingLoad.runOnce(server);
         }
     }

@@ -39,11 +39,14 @@ import io.grpc.util.MutableHandlerRegistry;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -100,7 +103,8 @@ public final class RpcServer implements AutoCloseable {
 
     private static final Duration FORCED_SHUTDOWN_TIMEOUT = Duration.ofSeconds(1);
 
-    private final Server server;
+    private final List<Server> servers = new CopyOnWriteArrayList<>();
+    private final Function<HostAndPort, Server> listener;
     private final HealthReporter health;
     private final ScheduledFuture<?> periodicChecks;
     private final StreamRegistry builtInStreams;
@@ -119,6 +123,7 @@ public final class RpcServer implements AutoCloseable {
 
     private RpcServer(
             Server server,
+            Function<HostAndPort, Server> listener,
             HealthReporter health,
             StreamRegistry builtInStreams,
             MutableHandlerRegistry internalServices,
@@ -129,7 +134,8 @@ public final class RpcServer implements AutoCloseable {
             HostAndPort address,
             Duration grace,
             EventLoops loops) {
-        this.server = server;
+        this.servers.add(server);
+        this.listener = listener;
         this.builtInStreams = builtInStreams;
         this.internalServices = internalServices;
         this.memory = memory;
@@ -232,30 +238,16 @@ public final class RpcServer implements AutoCloseable {
         TlsConnectionGuard tls =
                 TlsConnectionGuard.of(
                         environment.serverCredentials(), environment.accessControl().audit());
-        NettyServerBuilder builder =
-                newBuilder(
-                                address,
-                                tls == null ? environment.serverCredentials() : tls.credentials(),
-                                loops,
-                                keepAlive)
-                        .decompressorRegistry(NO_DECOMPRESSORS)
-                        .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
-                        .fallbackHandlerRegistry(new WrongPortResponder(internalServices));
+        List<ServerServiceDefinition> definitions = new ArrayList<>();
         for (BindableService service :
                 List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
             ServerServiceDefinition definition = bind(service, MAX_BUILT_IN_MESSAGE_BYTES, access);
-            builder.addService(ServerInterceptors.intercept(definition, builtInStreams));
+            definitions.add(ServerInterceptors.intercept(definition, builtInStreams));
         }
         for (BindableService service : services) {
             ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
-            builder.addService(definition);
+            definitions.add(definition);
             health.addService(definition.getServiceDescriptor().getName());
-        }
-        builder.addStreamTracerFactory(InboundProgress.FACTORY)
-                .intercept(new EagerHeadersInterceptor());
-
-        if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
-            builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
         }
         ConnectionLimiter connections =
                 new ConnectionLimiter(
@@ -264,30 +256,52 @@ public final class RpcServer implements AutoCloseable {
                         keepAlive,
                         environment.clock().monotonicClock(),
                         access.isEnabled());
-
-        builder.channelFactory(
-                        connections.listenChannels(
-                                channel -> onAccepted(channel, tls, environment, loops), true))
-                .addTransportFilter(connections.lookup());
         InboundMemoryLimiter memory =
                 new InboundMemoryLimiter(
                         maxInFlightBytes,
                         MAX_INBOUND_MESSAGE_BYTES,
                         access.isEnabled(),
                         environment.clock().monotonicClock());
-        memory.install(builder, ConnectionLimiter::channelOf);
-        builder.intercept(connections.admission());
-        if (access.isEnabled()) {
-            // The last interceptor runs first.
-            builder.addTransportFilter(PeerCertificate.reader(access))
-                    .intercept(new AccessInterceptor(access));
-        }
-        Server server = builder.build();
-        try {
-            server.start();
-        } catch (IOException e) {
-            throw CannotListenException.of(address, e);
-        }
+        Function<HostAndPort, Server> listener =
+                port -> {
+                    NettyServerBuilder builder =
+                            newBuilder(
+                                            port,
+                                            tls == null
+                                                    ? environment.serverCredentials()
+                                                    : tls.credentials(),
+                                            loops,
+                                            keepAlive)
+                                    .decompressorRegistry(NO_DECOMPRESSORS)
+                                    .handshakeTimeout(
+                                            HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                                    .fallbackHandlerRegistry(
+                                            new WrongPortResponder(internalServices))
+                                    .addServices(definitions)
+                                    .addStreamTracerFactory(InboundProgress.FACTORY)
+                                    .intercept(new EagerHeadersInterceptor());
+                    if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
+                        builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
+                    }
+                    builder.channelFactory(
+                                    connections.listenChannels(
+                                            channel -> onAccepted(channel, tls, environment, loops),
+                                            true))
+                            .addTransportFilter(connections.lookup());
+                    memory.install(builder, ConnectionLimiter::channelOf);
+                    builder.intercept(connections.admission());
+                    if (access.isEnabled()) {
+                        // The last interceptor runs first.
+                        builder.addTransportFilter(PeerCertificate.reader(access))
+                                .intercept(new AccessInterceptor(access));
+                    }
+                    try {
+                        return builder.build().start();
+                    } catch (IOException e) {
+                        throw CannotListenException.of(port, e);
+                    }
+                };
+        Server server = listener.apply(address);
         environment.readiness().add(health::problems);
         if (!environment.condition().equals(ServerCondition.UNMONITORED)) {
             environment.condition().measureLagWith(new LagMonitor(loops.group())::lagMillis);
@@ -299,6 +313,7 @@ public final class RpcServer implements AutoCloseable {
         }
         return new RpcServer(
                 server,
+                listener,
                 health,
                 builtInStreams,
                 internalServices,
@@ -435,6 +450,17 @@ public final class RpcServer implements AutoCloseable {
         health.setWaitingFor(cause);
     }
 
+    /**
+     * Also serves everything at another address, within the same limits. Returns the bound port.
+     *
+     * @throws CannotListenException if the address cannot be bound
+     */
+    public int listenAlso(HostAndPort other) {
+        Server server = listener.apply(other);
+        servers.add(server);
+        return server.getPort();
+    }
+
     /** Returns the listen address with the port that was actually bound. */
     public HostAndPort address() {
         return address;
@@ -449,7 +475,7 @@ public final class RpcServer implements AutoCloseable {
         if (stopping.compareAndSet(false, true)) {
             periodicChecks.cancel(false);
             health.stop();
-            server.shutdown();
+            servers.forEach(Server::shutdown);
             builtInStreams.closeAll();
         }
     }
@@ -462,7 +488,7 @@ public final class RpcServer implements AutoCloseable {
     public void close() {
         stopAccepting();
         internalStreams.closeAll();
-        awaitTermination(server, grace);
+        servers.forEach(server -> awaitTermination(server, grace));
         loops.close();
     }
 

@@ -243,7 +243,7 @@ class EtcdBackupTest {
                 StoreServer.start(
                         root.resolve("second"),
                         ServerAddress.of(new HostAndPort("127.0.0.1", 0)),
-                        List.of(node.etcd.cluster().pdAddress()),
+                        List.of(node.etcd.cluster().address()),
                         StoreOptions.defaults()
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20)),
                         Throwable::printStackTrace)) {

@@ -6,8 +6,8 @@ import io.flaredb.etcd.gateway.GatewayLimits;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.node.DevServer;
 import io.flaredb.node.NodeDirectory;
+import io.flaredb.node.NodeServer;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
 public final class TestKeySpace implements AutoCloseable {
     private static final HostAndPort ANY_PORT = new HostAndPort("127.0.0.1", 0);
 
-    private final DevServer cluster;
+    private final NodeServer cluster;
     private final EtcdServer server;
     private final ManagedChannel channel;
 
@@ -38,9 +38,8 @@ public final class TestKeySpace implements AutoCloseable {
     /** With TLS, {@link #channel} is not usable. */
     public TestKeySpace(Path directory, ServerEnvironment environment) {
         cluster =
-                new DevServer(
+                NodeServer.startAlone(
                         new NodeDirectory(directory),
-                        ServerAddress.of(ANY_PORT),
                         ServerAddress.of(ANY_PORT),
                         StoreOptions.defaults()
                                 .withEnvironment(environment)
@@ -70,14 +69,14 @@ public final class TestKeySpace implements AutoCloseable {
                 limits);
     }
 
-    public DevServer cluster() {
+    public NodeServer cluster() {
         return cluster;
     }
 
     /** Returns a new native client of the cluster. */
     public FlareDb connectNative() {
         return FlareDb.connect(
-                cluster.pdAddress().toString(),
+                cluster.address().toString(),
                 FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(30)));
     }
 

@@ -44,8 +44,6 @@ public record DescriptorBudget(
     public enum Servers {
         PD,
         STORE,
-        /** Each on its own port. */
-        PD_AND_STORE,
         /** A PD member and a store on one port. */
         NODE
     }
@@ -66,15 +64,12 @@ public record DescriptorBudget(
     }
 
     /**
-     * Returns the limits of each server.
+     * Returns the limits of the server.
      *
      * @param maxConnections the value of {@code --max-connections}, or null to derive it
      */
     public ConnectionLimits limits(@Nullable Integer maxConnections) {
-        int perServer = connections() / serverCount();
-        // Only one store connects to a PD in its own process.
-        int minReserved = servers == Servers.PD_AND_STORE ? MIN_RESERVED / 4 : MIN_RESERVED;
-        int reserved = Math.clamp(perServer / 4, minReserved, MAX_RESERVED);
+        int reserved = Math.clamp(connections() / 4, MIN_RESERVED, MAX_RESERVED);
         return new ConnectionLimits(
                 maxConnections != null
                         ? maxConnections
@@ -82,14 +77,14 @@ public record DescriptorBudget(
                                 Math.max(
                                         MIN_CLIENTS,
                                         Math.min(
-                                                perServer - reserved,
+                                                connections() - reserved,
                                                 messageBytes / MESSAGE_BYTES_PER_CLIENT)),
                 reserved);
     }
 
     /** Returns a warning if the descriptor limit is low, or too low for the given limits. */
     public Optional<String> warning(ConnectionLimits limits) {
-        if (limits.total() * serverCount() > connections()) {
+        if (limits.total() > connections()) {
             return Optional.of(
                     ("the file descriptor limit is %d, which is too low for %d client connections:"
                                     + " storage may run out of descriptors; raise ulimit -n or lower"
@@ -105,7 +100,7 @@ public record DescriptorBudget(
         return Optional.empty();
     }
 
-    /** Returns the number of descriptors for the incoming connections of all servers. */
+    /** Returns the number of descriptors for the incoming connections. */
     private int connections() {
         int pd = PD_STORAGE_FILES + SERVER_FILES_PER_CORE * cores;
         int store =
@@ -116,14 +111,10 @@ public record DescriptorBudget(
                 switch (servers) {
                     case PD -> pd;
                     case STORE -> store;
-                    case PD_AND_STORE, NODE -> pd + store;
+                    case NODE -> pd + store;
                 };
         // For outgoing connections, snapshot files, and the files of flushes and compactions.
         int spare = Math.max(MIN_SPARE_FILES, files.process() / 8);
         return files.process() - openAtStart - needed - spare;
-    }
-
-    private int serverCount() {
-        return servers == Servers.PD_AND_STORE ? 2 : 1;
     }
 }

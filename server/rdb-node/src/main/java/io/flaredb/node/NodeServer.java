@@ -1,5 +1,6 @@
 package io.flaredb.node;
 
+import com.google.common.base.Preconditions;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.init.ClusterInitService;
@@ -13,6 +14,7 @@ import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.storage.DataDirectoryUnusableException;
+import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.ChannelCredentials;
 import java.time.Duration;
@@ -58,6 +60,13 @@ public final class NodeServer implements AutoCloseable {
                 };
         pd = PdNode.open(directory.pd(), pdOptions, fail);
         try {
+            // A new store would not own the regions, so no key would be reachable.
+            if (join.isEmpty()
+                    && !pd.state().stores().isEmpty()
+                    && !DataDirectory.isDataDirectory(directory.store())) {
+                throw directory.unusable(
+                        "has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory, or use another --data-dir");
+            }
             pdServices = new PdServices(pd, join, pd::discardMember);
             store =
                     StoreServer.listen(
@@ -104,15 +113,41 @@ public final class NodeServer implements AutoCloseable {
             StoreOptions storeOptions,
             PdOptions pdOptions,
             Consumer<Throwable> onFatal) {
-        NodeServer node =
-                new NodeServer(directory, address, join, storeOptions, pdOptions, onFatal);
+        Preconditions.checkArgument(!join.isEmpty(), "a node needs an address to join");
+        return new NodeServer(directory, address, join, storeOptions, pdOptions, onFatal).serve();
+    }
+
+    /**
+     * Like {@link #start}, for the only node of a cluster, which it creates if necessary. It
+     * accepts a store that has lost writes, because no other replica could restore them.
+     */
+    public static NodeServer startAlone(
+            NodeDirectory directory,
+            ServerAddress address,
+            StoreOptions storeOptions,
+            PdOptions pdOptions,
+            Consumer<Throwable> onFatal) {
+        return new NodeServer(
+                        directory,
+                        address,
+                        List.of(),
+                        storeOptions.withAllowDataLoss(true),
+                        pdOptions,
+                        onFatal)
+                .serve();
+    }
+
+    private NodeServer serve() {
         try {
-            node.checkBeforeServing();
-            node.startPd();
-            node.joinCluster();
-            return node;
+            checkBeforeServing();
+            if (join.isEmpty() && !pd.isInitialized()) {
+                pd.createCluster();
+            }
+            startPd();
+            joinCluster();
+            return this;
         } catch (RuntimeException | Error e) {
-            node.close();
+            close();
             throw e;
         }
     }
@@ -201,7 +236,8 @@ public final class NodeServer implements AutoCloseable {
         }
     }
 
-    private long clusterId() {
+    /** Returns 0 until the node belongs to a cluster. */
+    public long clusterId() {
         return pd.isInitialized() ? pd.clusterId() : identity().clusterId();
     }
 
@@ -213,6 +249,11 @@ public final class NodeServer implements AutoCloseable {
     /** Returns the store, through which other ports of the process send their requests. */
     public StoreServer store() {
         return store;
+    }
+
+    /** Returns the advertised address. */
+    public HostAndPort address() {
+        return store.address();
     }
 
     public ServerAddress addresses() {

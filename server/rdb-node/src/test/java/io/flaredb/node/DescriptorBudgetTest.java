@@ -19,7 +19,7 @@ class DescriptorBudgetTest {
         long free = (long) limit - OPEN_AT_START - files.data() - files.raftLog() - limit / 8;
 
         assertThat(budget(limit, Servers.STORE).limits(null).total()).isBetween(free / 2, free);
-        assertThat(2 * budget(limit, Servers.PD_AND_STORE).limits(null).total()).isLessThan(free);
+        assertThat(budget(limit, Servers.NODE).limits(null).total()).isLessThan(free);
         assertThat(budget(limit, Servers.PD).limits(null).total())
                 .isLessThan(limit - OPEN_AT_START - limit / 8);
     }

@@ -9,7 +9,6 @@ import io.flaredb.cli.daemon.EtcdOptions;
 import io.flaredb.cli.daemon.InitialRegionsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.SchedulingFlags;
-import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.daemon.WatchFlags;
 import io.flaredb.cli.node.InitClient;
@@ -19,7 +18,7 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.DescriptorBudget;
-import io.flaredb.node.DevServer;
+import io.flaredb.node.NodeServer;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -40,10 +39,7 @@ import picocli.CommandLine.ParameterException;
 /** Implements {@code flaredb dev}, which runs a complete cluster on one machine. */
 @Command(
         name = "dev",
-        description = {
-            "Run a local cluster for development: the placement driver and one store in a single"
-                    + " process, or several nodes with --nodes."
-        })
+        description = {"Run a local cluster for development: one node, or several with --nodes."})
 public final class DevCommand extends DaemonCommand {
     private static final String DEFAULT_DATA_DIR = "flaredb-data";
     static final int MAX_NODES = 7;
@@ -73,7 +69,7 @@ public final class DevCommand extends DaemonCommand {
             paramLabel = "HOST:PORT",
             converter = Converters.Address.class,
             description =
-                    "Listen address of the PD, or with --nodes of the first node, which clients connect to; port 0 selects a free port. Default: "
+                    "Listen address of the first node, which clients connect to; port 0 selects a free port. Default: "
                             + PdOption.DEFAULT
                             + ".")
     private @Nullable HostAndPort pdAddress;
@@ -103,9 +99,8 @@ public final class DevCommand extends DaemonCommand {
     protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
-            ServerAddress address = addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
-
-            return daemon.run(environment, () -> startInThisProcess(address, directory, daemon));
+            List<ServerAddress> addresses = addresses();
+            return daemon.run(environment, () -> startInThisProcess(addresses, directory, daemon));
         }
         List<ServerAddress> addresses = nodeAddresses();
 
@@ -123,13 +118,18 @@ public final class DevCommand extends DaemonCommand {
         if (nodes > 1) {
             return nodeAddresses();
         }
-        ServerAddress store = addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
-        return List.of(store, pdAddress(store));
+        ServerAddress given = addressOptions.address(PdOption.DEFAULT);
+        ServerAddress first = pdAddress(given);
+        if (!addressOptions.isGiven()) {
+            return List.of(first);
+        }
+        return given.listen().equals(first.listen()) ? List.of(given) : List.of(first, given);
     }
 
+    /** Serves everything at each address, and advertises the last one. */
     private Daemon.Servers startInThisProcess(
-            ServerAddress address, DevDirectory directory, Daemon daemon) {
-        ServerEnvironment environment = serverEnvironment(DescriptorBudget.Servers.PD_AND_STORE);
+            List<ServerAddress> addresses, DevDirectory directory, Daemon daemon) {
+        ServerEnvironment environment = serverEnvironment(DescriptorBudget.Servers.NODE);
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
@@ -138,29 +138,41 @@ public final class DevCommand extends DaemonCommand {
                                 .withWatchLimits(watchFlags.limits())
                                 .withInitialRegions(
                                         new InitialRegions(1, initialRegions.splitKeys())));
-        DevServer server =
-                new DevServer(
+        NodeServer server =
+                NodeServer.startAlone(
                         directory.singleProcess(),
-                        pdAddress(address),
-                        address,
+                        addresses.getLast(),
                         options,
                         scheduling.applyTo(PdOptions.defaults()).withEnvironment(environment),
                         daemon::fail);
+        ServerAddress first =
+                addresses.size() == 1
+                        ? server.addresses()
+                        : listenAlso(server, addresses.getFirst());
         EtcdOptions.Started etcdServers = etcd.start(server.store(), server::close);
         printConsoleUrl(httpAddress());
         return started(
                 "pd %s store %s cluster %s%s"
                         .formatted(
-                                server.pdAddress(),
-                                server.storeAddress(),
+                                first.advertised(),
+                                server.address(),
                                 Long.toUnsignedString(server.clusterId()),
                                 etcdServers.describe()),
-                List.of(server.pdAddress()),
+                List.of(server.address()),
                 dataDir,
                 () -> etcdServers.close(server::close));
     }
 
-    /** Returns the addresses of the PD. On all interfaces, it advertises the host of the store. */
+    private static ServerAddress listenAlso(NodeServer server, ServerAddress address) {
+        try {
+            return address.boundTo(server.store().rpc().listenAlso(address.listen()));
+        } catch (RuntimeException e) {
+            server.close();
+            throw e;
+        }
+    }
+
+    /** Returns the first address. On all interfaces, it advertises the host of the other one. */
     private ServerAddress pdAddress(ServerAddress store) {
         HostAndPort listen = pdAddress;
         if (listen == null) {

@@ -13,7 +13,7 @@ import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.node.DevServer;
+import io.flaredb.node.NodeServer;
 import io.flaredb.rpc.ByteStrings;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -62,13 +62,13 @@ public final class TrainingLoad implements AutoCloseable {
     }
 
     /** Sends each operation once, which loads its classes. */
-    public static void runOnce(DevServer server) {
+    public static void runOnce(NodeServer server) {
         try (var etcd =
                         EtcdServer.start(
                                 server.store(),
                                 EtcdServer.DEFAULT_NAME,
-                                server.pdAddress().withPort(0));
-                var load = new TrainingLoad(server.pdAddress(), List.of(etcd.address()))) {
+                                server.address().withPort(0));
+                var load = new TrainingLoad(server.address(), List.of(etcd.address()))) {
             load.send(1);
             try (var snapshot = load.db.snapshot()) {
                 var unused = snapshot.get(COPIES);

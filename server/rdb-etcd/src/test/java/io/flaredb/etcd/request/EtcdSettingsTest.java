@@ -94,7 +94,7 @@ class EtcdSettingsTest {
                 StoreServer.start(
                         directory.resolve("second"),
                         ANY_PORT,
-                        List.of(leader.cluster().pdAddress()),
+                        List.of(leader.cluster().address()),
                         StoreOptions.defaults()
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                                 .withInitialRegions(new InitialRegions(1, List.of())),

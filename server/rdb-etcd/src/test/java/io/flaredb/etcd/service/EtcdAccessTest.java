@@ -122,7 +122,7 @@ class EtcdAccessTest {
                         directory.resolve("first"), newEnvironment().withMeterRegistry(metrics));
         admin =
                 FlareDb.connect(
-                        space.cluster().pdAddress().toString(),
+                        space.cluster().address().toString(),
                         FlareDbOptions.defaults()
                                 .withTimeout(Duration.ofMinutes(1))
                                 .withCredentials(ca.client("root").channelCredentials()));
@@ -138,7 +138,7 @@ class EtcdAccessTest {
                 StoreServer.start(
                         directory.resolve("second"),
                         anyPort,
-                        List.of(space.cluster().pdAddress()),
+                        List.of(space.cluster().address()),
                         StoreOptions.defaults()
                                 .withEnvironment(newEnvironment())
                                 .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))

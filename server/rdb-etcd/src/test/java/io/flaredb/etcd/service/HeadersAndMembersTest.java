@@ -90,7 +90,7 @@ class HeadersAndMembersTest {
         return StoreServer.start(
                 directory.resolve("second"),
                 ANY_PORT,
-                List.of(space.cluster().pdAddress()),
+                List.of(space.cluster().address()),
                 StoreOptions.defaults()
                         .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                         .withInitialRegions(new InitialRegions(1, List.of())),

@@ -119,7 +119,7 @@ class MaintenanceTest {
                         StoreServer.start(
                                 directory,
                                 anyPort,
-                                List.of(space.cluster().pdAddress()),
+                                List.of(space.cluster().address()),
                                 StoreOptions.defaults()
                                         .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
                                         .withInitialRegions(new InitialRegions(1, List.of())),

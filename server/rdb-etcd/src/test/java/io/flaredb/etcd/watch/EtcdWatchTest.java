@@ -30,8 +30,8 @@ import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.net.HostAndPort;
-import io.flaredb.node.DevServer;
 import io.flaredb.node.NodeDirectory;
+import io.flaredb.node.NodeServer;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -537,9 +537,8 @@ class EtcdWatchTest {
                         ca.node().serverCredentials(), ca.node().channelCredentials());
         ServerAddress anyPort = ServerAddress.of(new HostAndPort("127.0.0.1", 0));
         try (var cluster =
-                        new DevServer(
+                        NodeServer.startAlone(
                                 new NodeDirectory(other.resolve("data")),
-                                anyPort,
                                 anyPort,
                                 StoreOptions.defaults()
                                         .withEnvironment(tls)
@@ -549,7 +548,7 @@ class EtcdWatchTest {
                                 unused -> {});
                 var admin =
                         FlareDb.connect(
-                                cluster.pdAddress().toString(),
+                                cluster.address().toString(),
                                 FlareDbOptions.defaults()
                                         .withTimeout(Duration.ofMinutes(1))
                                         .withCredentials(ca.client("root").channelCredentials()))) {

@@ -212,11 +212,6 @@ public final class PlacementDriverServer implements AutoCloseable {
         return node.clusterId();
     }
 
-    /** Returns whether this member knows of any registered store. */
-    public boolean hasStores() {
-        return !node.state().stores().isEmpty();
-    }
-
     /**
      * Transfers leadership, stops accepting requests, closes the timestamp streams, waits a few
      * seconds for in-flight requests, and closes the data directory. Idempotent.

@@ -3,6 +3,7 @@ package io.flaredb.it.commands;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
@@ -10,7 +11,13 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ReadyLine;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.FlareKvGrpc;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -65,6 +72,35 @@ class DevIT {
             assertThat(second.exitCode()).as(second.toString()).isEqualTo(1);
             assertThat(second.errorLine()).contains("in use").contains(directory.toString());
             assertThat(first.isAlive()).isTrue();
+        }
+    }
+
+    @Test
+    void servesKeysAndTimestampsAtEachOfItsAddresses() {
+        try (FlareProcess dev =
+                FlareProcess.flaredb(
+                        "dev",
+                        "--data-dir=" + directory,
+                        "--pd-addr=127.0.0.1:0",
+                        "--addr=localhost:0")) {
+            ReadyLine ready = dev.awaitReady();
+            assertThat(ready.after("pd")).isNotEqualTo(ready.after("store"));
+
+            for (String address : List.of(ready.after("pd"), ready.after("store"))) {
+                ManagedChannel channel =
+                        Grpc.newChannelBuilder(address, InsecureChannelCredentials.create())
+                                .build();
+                try (FlareDb db = FlareDb.connect(address, FlareProcess.CLIENT_OPTIONS)) {
+                    var put =
+                            CasPutRequest.newBuilder().setKey(ByteString.copyFromUtf8("k")).build();
+                    long version = FlareKvGrpc.newBlockingStub(channel).casPut(put).getVersion();
+
+                    assertThat(db.cas().get(KEY).orElseThrow().version()).isEqualTo(version);
+                    assertThat(db.tso().next()).isPositive();
+                } finally {
+                    channel.shutdownNow();
+                }
+            }
         }
     }
 
