@@ -6,6 +6,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
@@ -40,8 +41,14 @@ public interface AsyncCasKv {
     /** Reads the version and value of a key. See {@link CasKv#get}. */
     CompletableFuture<Optional<VersionedValue>> get(Bytes key);
 
-    /** Deletes a key if it has the expected version. See {@link CasKv#delete}. */
+    /** Deletes a key if it has the expected version. See {@link CasKv#delete(Bytes, long)}. */
     CompletableFuture<CasResult> delete(Bytes key, long expectedVersion);
+
+    /** Deletes a key and returns whether it existed. See {@link CasKv#delete(Bytes)}. */
+    CompletableFuture<Boolean> delete(Bytes key);
+
+    /** Sets or clears the expiry of a key that exists. See {@link CasKv#expire}. */
+    CompletableFuture<OptionalLong> expire(Bytes key, Expiry expiry);
 
     /** Deletes all keys in a range. See {@link CasKv#deleteRange}. */
     CompletableFuture<Void> deleteRange(KeyRange range);

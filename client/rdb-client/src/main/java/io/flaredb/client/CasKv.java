@@ -6,6 +6,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Function;
 
 /**
@@ -85,6 +86,28 @@ public interface CasKv {
      * @return version 0 on success, or a conflict with the current version and value
      */
     CasResult delete(Bytes key, long expectedVersion);
+
+    /**
+     * Deletes a key regardless of its version, exactly once.
+     *
+     * @return whether the key existed
+     * @throws OutcomeUnknownException if the outcome is unknown; {@code resolve()} then returns
+     *     {@link WriteOutcome.Swap}, with a conflict if the key did not exist, or {@link
+     *     WriteOutcome.NotApplied}
+     */
+    boolean delete(Bytes key);
+
+    /**
+     * Sets or clears the expiry of a key without sending its value. Never creates the key.
+     *
+     * <p>This is a write like any other: the key gets a new version, watchers see a put of the same
+     * value, and a transaction that has read the key has a conflict.
+     *
+     * @param expiry {@link Expiry#after}, {@link Expiry#lease} or {@link Expiry#none}
+     * @return the new version, or an empty result if the key does not exist
+     * @throws OutcomeUnknownException as for {@link #delete(Bytes)}
+     */
+    OptionalLong expire(Bytes key, Expiry expiry);
 
     /**
      * Deletes all keys in a range regardless of their versions, with the guarantees and errors of

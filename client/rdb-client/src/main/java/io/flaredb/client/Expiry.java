@@ -25,6 +25,13 @@ public sealed interface Expiry {
         }
     }
 
+    /** Deletes the key {@code ttl} after the write, if the write creates it. */
+    record AfterIfCreated(Duration ttl) implements Expiry {
+        public AfterIfCreated {
+            Objects.requireNonNull(ttl, "ttl");
+        }
+    }
+
     /** Deletes the key when the lease ends. */
     record WithLease(LeaseId id) implements Expiry {
         public WithLease {
@@ -53,6 +60,19 @@ public sealed interface Expiry {
      */
     static Expiry after(Duration ttl) {
         return new After(ttl);
+    }
+
+    /**
+     * Like {@link #after} if the write creates the key, and like {@link #keep} otherwise. A key
+     * whose TTL has passed is deleted before the write. A fixed-window rate limiter is therefore
+     * one call:
+     *
+     * <pre>{@code
+     * boolean allowed = cas.increment(user, 1, Expiry.afterIfCreated(window)).value() <= limit;
+     * }</pre>
+     */
+    static Expiry afterIfCreated(Duration ttl) {
+        return new AfterIfCreated(ttl);
     }
 
     /**

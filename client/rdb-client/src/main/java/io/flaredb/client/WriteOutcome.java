@@ -17,8 +17,9 @@ public sealed interface WriteOutcome {
     record Written() implements WriteOutcome {}
 
     /**
-     * The region executed the CAS put or delete. An unconditional put always has a {@link
-     * CasResult.Swapped} result.
+     * The region executed the CAS put, delete or change of an expiry. An unconditional put always
+     * has a {@link CasResult.Swapped} result. The other writes without a version have a conflict if
+     * the key did not exist.
      *
      * @param result the result of the write. Regions retain only the version of a conflict, so its
      *     value is empty even if the key existed.

@@ -102,7 +102,7 @@ final class CasBatchCommand extends ClientCommand {
         Expiry expiry = expiryOptions.expiry();
         if (puts.isEmpty() && !(expiry instanceof Expiry.Keep)) {
             throw new ParameterException(
-                    spec.commandLine(), "--ttl, --lease and --no-ttl require at least one --put");
+                    spec.commandLine(), "a TTL or lease option requires at least one --put");
         }
         for (int i = 0; i < puts.size(); i += PUT_ARITY) {
             Bytes key = options.decode("KEY", puts.get(i));

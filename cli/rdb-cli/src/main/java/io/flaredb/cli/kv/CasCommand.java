@@ -43,6 +43,7 @@ import picocli.CommandLine.TypeConversionException;
             CasCommand.Increment.class,
             CasCommand.Get.class,
             CasCommand.Delete.class,
+            CasCommand.Expire.class,
             CasCommand.Scan.class,
             CasCommand.Count.class,
             CasCommand.BatchGet.class,
@@ -51,6 +52,9 @@ import picocli.CommandLine.TypeConversionException;
 public final class CasCommand extends CommandGroup {
     private static final String EXPIRY_COLUMN_HELP =
             "A key that expires has a further column, such as 'ttl 9.873s' or 'lease ID'.";
+
+    /** The result of a write without a version whose key does not exist. */
+    private static final CasResult ABSENT = new CasResult.Conflict(0, Optional.empty());
 
     /** The value is a string because JavaScript and jq round 64-bit numbers. */
     record IncrementedJson(Uint64 version, String value) {}
@@ -110,7 +114,8 @@ public final class CasCommand extends CommandGroup {
                         + " 0. Any other value, or an overflow, is an error and changes nothing.",
                 "%nExamples:",
                 "  flaredb cas increment visits",
-                "  flaredb cas increment stock --by -5"
+                "  flaredb cas increment stock --by -5",
+                "  flaredb cas increment requests/alice --ttl-if-created 1m"
             })
     static final class Increment extends ClientCommand {
         @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
@@ -160,12 +165,7 @@ public final class CasCommand extends CommandGroup {
             Bytes name = options.decode("KEY", key);
             Optional<VersionedValue> found = stale.cas(db).get(name);
             if (found.isEmpty()) {
-                if (output.isJson()) {
-                    output.json(new NotFoundJson(name));
-                } else {
-                    output.notFound(name);
-                }
-                return ExitCode.NOT_FOUND;
+                return reportNotFound(name, output);
             }
             VersionedEntry entry = toEntry(name, found.get());
             if (output.isJson()) {
@@ -184,14 +184,13 @@ public final class CasCommand extends CommandGroup {
 
     @Command(
             name = "delete",
-            description =
-                    "Delete a key if it is at the expected version, or delete a range of keys"
-                            + " unconditionally.",
+            description = "Delete a key or a range of keys.",
             footer = {
                 DeleteArguments.RANGE_HELP
                         + " A deleted key that is created again never reuses a version.",
                 "%nExit code 3: the key is not at the expected version; nothing was changed.",
                 "%nExamples:",
+                "  flaredb cas delete counter",
                 "  flaredb cas delete counter --expect 2",
                 "  flaredb cas delete --prefix lock/",
                 "  flaredb cas delete --from job/100 --to job/200",
@@ -204,9 +203,7 @@ public final class CasCommand extends CommandGroup {
                 names = "--expect",
                 paramLabel = "N",
                 converter = Converters.Unsigned64.class,
-                description =
-                        "The version that the key must have. Required with KEY; not allowed with a"
-                                + " range.")
+                description = "The version that the key must have; not allowed with a range.")
         private @Nullable Long expected;
 
         @Mixin private DeleteArguments delete;
@@ -221,8 +218,16 @@ public final class CasCommand extends CommandGroup {
 
         private ExitCode deleteKey(FlareDb db, Bytes key, Output output) {
             if (expected == null) {
-                throw new ParameterException(
-                        spec.commandLine(), "missing required option: '--expect=N'");
+                CasResult result =
+                        WriteOutcomeResolver.swap(
+                                () -> db.cas().delete(key) ? new CasResult.Swapped(0) : ABSENT);
+                boolean existed = result instanceof CasResult.Swapped;
+                if (output.isJson()) {
+                    output.json(Map.of("deleted", existed));
+                } else if (!existed) {
+                    output.notFound(key);
+                }
+                return ExitCode.OK;
             }
             long version = expected;
             CasResult result = WriteOutcomeResolver.swap(() -> db.cas().delete(key, version));
@@ -238,6 +243,37 @@ public final class CasCommand extends CommandGroup {
             }
             WriteOutcomeResolver.write(() -> db.cas().deleteRange(range));
             return output.acknowledge("deleted");
+        }
+    }
+
+    @Command(
+            name = "expire",
+            description = "Set or clear a key's TTL or lease, and print the new version.",
+            footer = {
+                "%nRequires --ttl, --lease or --no-ttl. Exit code 4: the key does not exist.",
+                "%nExample:",
+                "  flaredb cas expire session/42 --ttl 30m"
+            })
+    static final class Expire extends ClientCommand {
+        @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
+        private String key;
+
+        @Mixin private ExpiryOptions expiryOptions;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Bytes name = options.decode("KEY", key);
+            Expiry expiry = expiryOptions.newExpiry();
+            CasResult result =
+                    WriteOutcomeResolver.swap(() -> {
+                        OptionalLong version = db.cas().expire(name, expiry);
+                        return version.isPresent()
+                                ? new CasResult.Swapped(version.getAsLong())
+                                : ABSENT;
+                    });
+            return result instanceof CasResult.Swapped
+                    ? report(name, 0, result, output)
+                    : reportNotFound(name, output);
         }
     }
 
@@ -330,6 +366,15 @@ public final class CasCommand extends CommandGroup {
                 throw new TypeConversionException(e.getMessage() + "; specify a version or 'any'");
             }
         }
+    }
+
+    private static ExitCode reportNotFound(Bytes key, Output output) {
+        if (output.isJson()) {
+            output.json(new NotFoundJson(key));
+        } else {
+            output.notFound(key);
+        }
+        return ExitCode.NOT_FOUND;
     }
 
     private static VersionedEntry toEntry(Bytes key, VersionedValue found) {

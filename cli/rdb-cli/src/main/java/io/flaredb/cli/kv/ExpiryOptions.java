@@ -27,6 +27,13 @@ final class ExpiryOptions {
     private @Nullable Duration ttl;
 
     @Option(
+            names = "--ttl-if-created",
+            paramLabel = "DURATION",
+            converter = TtlConverter.OfKey.class,
+            description = "Like --ttl, but only if the write creates the key.")
+    private @Nullable Duration ttlIfCreated;
+
+    @Option(
             names = "--lease",
             paramLabel = "ID",
             converter = LeaseIdConverter.class,
@@ -37,17 +44,32 @@ final class ExpiryOptions {
     private boolean noTtl;
 
     Expiry expiry() {
-        if (Stream.of(ttl != null, lease != null, noTtl).filter(given -> given).count() > 1) {
+        if (Stream.of(ttl != null, ttlIfCreated != null, lease != null, noTtl)
+                        .filter(given -> given)
+                        .count()
+                > 1) {
             throw new ParameterException(
-                    mixee.commandLine(), "specify only one of --ttl, --lease and --no-ttl");
+                    mixee.commandLine(),
+                    "specify only one of --ttl, --ttl-if-created, --lease and --no-ttl");
         }
         if (ttl != null) {
             return Expiry.after(ttl);
+        }
+        if (ttlIfCreated != null) {
+            return Expiry.afterIfCreated(ttlIfCreated);
         }
         if (lease != null) {
             return Expiry.lease(lease);
         }
         return noTtl ? Expiry.none() : Expiry.keep();
+    }
+
+    /** Returns an expiry that changes an existing key. */
+    Expiry newExpiry() {
+        if (ttl == null && lease == null && !noTtl) {
+            throw new ParameterException(mixee.commandLine(), "specify --ttl, --lease or --no-ttl");
+        }
+        return expiry();
     }
 
     /** Parses a lease ID. */

@@ -62,6 +62,19 @@ class ExpiryCommandsTest {
     }
 
     @Test
+    void changesOnlyTheExpiryAndDeletesWithoutAVersion() {
+        output("cas increment a --ttl-if-created 1h");
+        output("cas increment a --ttl-if-created 9h");
+        assertThat(output("cas get a")).matches("\\d+\n2\nttl " + ABOUT_AN_HOUR + "\n");
+        String version = output("cas expire a --no-ttl");
+        assertThat(output("cas get a")).isEqualTo(version + "2\n");
+
+        assertThat(output("cas delete a -o json")).isEqualTo("{\"deleted\":true}\n");
+        assertThat(output("cas delete a -o json")).isEqualTo("{\"deleted\":false}\n");
+        assertThat(run("cas expire a --ttl 1h").exitCode()).isEqualTo(4);
+    }
+
+    @Test
     void attachesShowsAndRevokesALease() {
         String id = output("lease grant --ttl 1h").strip();
         output("cas batch --put a 0 x --put b any y --lease " + id);

@@ -767,6 +767,7 @@ class RpcAccessTest {
                         case "keys" -> keys;
                         case "limit" -> 10;
                         case "ttl_ms" -> 60_000L;
+                        case "expiry" -> ExpiryChange.newBuilder().setTtlMs(3_600_000).build();
                         case "lease_id" -> UNKNOWN_LEASE;
                         case "lease_ids" -> List.of(UNKNOWN_LEASE);
                         case "entries" ->

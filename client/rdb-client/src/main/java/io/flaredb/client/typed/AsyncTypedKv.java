@@ -14,6 +14,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -96,6 +97,16 @@ public final class AsyncTypedKv<V> {
     /** See {@link TypedKv#delete(String, long)}. */
     public CompletableFuture<CasResult> delete(String key, long expectedVersion) {
         return Futures.started(() -> cas.delete(mapper.encodeKey(key), expectedVersion));
+    }
+
+    /** See {@link TypedKv#delete(String)}. */
+    public CompletableFuture<Boolean> delete(String key) {
+        return Futures.started(() -> cas.delete(mapper.encodeKey(key)));
+    }
+
+    /** See {@link TypedKv#expire}. */
+    public CompletableFuture<OptionalLong> expire(String key, Expiry expiry) {
+        return Futures.started(() -> cas.expire(mapper.encodeKey(key), expiry));
     }
 
     /** See {@link TypedKv#count()}. */

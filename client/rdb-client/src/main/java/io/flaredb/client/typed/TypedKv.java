@@ -27,6 +27,7 @@ import java.util.Collection;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Function;
 
 /**
@@ -157,9 +158,19 @@ public final class TypedKv<V> {
         return cas.increment(mapper.encodeCounterKey(key), delta, expiry);
     }
 
-    /** Deletes a key if it has the expected version. See {@link CasKv#delete}. */
+    /** Deletes a key if it has the expected version. See {@link CasKv#delete(Bytes, long)}. */
     public CasResult delete(String key, long expectedVersion) {
         return cas.delete(mapper.encodeKey(key), expectedVersion);
+    }
+
+    /** Deletes a key and returns whether it existed. See {@link CasKv#delete(Bytes)}. */
+    public boolean delete(String key) {
+        return cas.delete(mapper.encodeKey(key));
+    }
+
+    /** Sets or clears the expiry of a key that exists. See {@link CasKv#expire}. */
+    public OptionalLong expire(String key, Expiry expiry) {
+        return cas.expire(mapper.encodeKey(key), expiry);
     }
 
     /** Counts the keys of the view. See {@link CasKv#count}. */

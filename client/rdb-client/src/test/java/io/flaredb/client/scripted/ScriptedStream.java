@@ -54,6 +54,7 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
                             command.getCasGet(), responder(command, (to, a) -> to.setCasGet(a)));
             case CAS_PUT,
                     CAS_INCREMENT,
+                    CAS_EXPIRE,
                     COMMIT,
                     TXN_PREPARE,
                     TXN_FINISH,

@@ -35,24 +35,25 @@ import org.jspecify.annotations.Nullable;
  */
 final class CommandExecutor {
     private static final CommandResult WRITTEN = new CommandResult.Written();
+    private static final CommandResult ABSENT = new CommandResult.Conflict(0, null);
     private static final int MAX_INTEGER_BYTES = Long.toString(Long.MIN_VALUE).length();
 
     /** The approximate heap size of an event, in addition to its key. */
     private static final int EVENT_OVERHEAD_BYTES = 128;
 
     /**
-     * Once the range deletes of a log entry have listed this much, its further ones are deferred.
-     * All replicas must use the same limit.
+     * Once the range deletes and expiry changes of a log entry have loaded this much, its further
+     * ones are deferred. All replicas must use the same limit.
      */
-    private static final int MAX_ENTRY_LISTED_BYTES = 1 << 20;
+    private static final int MAX_ENTRY_LOADED_BYTES = 1 << 20;
 
     private final StorageBatch batch;
     private final LeaseExecutor leases;
     private final ExtensionExecutors extensions;
     private final TransactionTable transactions;
     private final @Nullable List<KvChange> changes;
-    private long listedBytes;
-    private long listedBytesBeforeEntry;
+    private long loadedBytes;
+    private long loadedBytesBeforeEntry;
 
     /**
      * @param changes receives the changes in order; null if they are not needed
@@ -70,12 +71,15 @@ final class CommandExecutor {
     }
 
     void beginEntry() {
-        listedBytesBeforeEntry = listedBytes;
+        loadedBytesBeforeEntry = loadedBytes;
     }
 
-    /** Returns the approximate size of the keys that range deletes have listed for watchers. */
-    long listedBytes() {
-        return listedBytes;
+    /**
+     * Returns the approximate size of the keys that range deletes have listed for watchers, and of
+     * the values that expiry changes have copied.
+     */
+    long loadedBytes() {
+        return loadedBytes;
     }
 
     /**
@@ -92,6 +96,9 @@ final class CommandExecutor {
         Bytes endedLease = leases.findEndedLease(command);
         if (endedLease != null) {
             return new CommandResult.LeaseEnded(endedLease);
+        }
+        if (command.needsStamp()) {
+            expireBeforeCreation(index, command);
         }
         if (transactions.hasLocks()
                 && !(command instanceof Command.Prepare)
@@ -141,6 +148,10 @@ final class CommandExecutor {
                 }
                 yield toResult(outcome);
             }
+            case Command.CasDelete(Bytes key) ->
+                    delete(index, key) ? new CommandResult.Swapped(0) : ABSENT;
+            case Command.CasExpire(Bytes key, ExpiryChange expiry) ->
+                    changeExpiry(index, key, expiry);
             case Command.CasBatch(List<CasStep> steps) -> executeCasBatch(index, steps);
             case Command.CasDeleteRange(KeyRange range) -> {
                 emitDeleteRange(index, range);
@@ -168,6 +179,52 @@ final class CommandExecutor {
         long version = batch.putVersioned(key, value, expiry);
         emitPut(index, key, version, value);
         return version;
+    }
+
+    /** Deletes a CAS key and returns whether it existed. */
+    private boolean delete(long index, Bytes key) {
+        long version = batch.getHeader(key).version();
+        if (version != 0) {
+            batch.compareAndDelete(key, version);
+            emitDelete(index, key, version);
+        }
+        return version != 0;
+    }
+
+    private CommandResult changeExpiry(long index, Bytes key, ExpiryChange expiry) {
+        checkMayLoad();
+        CasValue current = batch.getVersioned(key);
+        if (current == null) {
+            return ABSENT;
+        }
+        loadedBytes += current.value().size();
+        return new CommandResult.Swapped(put(index, key, current.value(), expiry));
+    }
+
+    private void checkMayLoad() {
+        if (loadedBytes - loadedBytesBeforeEntry >= MAX_ENTRY_LOADED_BYTES) {
+            throw new BlockedException();
+        }
+    }
+
+    /**
+     * Deletes the overdue keys whose writes have a TTL only for a new key. Such a write would
+     * otherwise keep the old deadline, and disappear with the key a moment later.
+     */
+    private void expireBeforeCreation(long index, Command command) {
+        if (command instanceof Command.CasWrite write) {
+            expireBeforeCreation(index, write.key(), write.expiry());
+        } else if (command instanceof Command.Prepare prepare) {
+            expireBeforeCreation(index, prepare.batch());
+        } else if (command instanceof Command.CasBatch(List<CasStep> steps)) {
+            steps.forEach(step -> expireBeforeCreation(index, step.key(), step.expiry()));
+        }
+    }
+
+    private void expireBeforeCreation(long index, Bytes key, ExpiryChange expiry) {
+        if (expiry instanceof ExpiryChange.After after && after.ifCreated()) {
+            expireIfDue(index, key);
+        }
     }
 
     private CommandResult prepare(Command.Prepare command) {
@@ -307,20 +364,8 @@ final class CommandExecutor {
                                 step.key(),
                                 batch.putEvaluated(write, versions.get(i)),
                                 write.value());
-                case CasStep.Delete unused -> {
-                    long version = batch.getHeader(step.key()).version();
-                    if (version != 0) {
-                        batch.compareAndDelete(step.key(), version);
-                        emitDelete(index, step.key(), version);
-                    }
-                }
-                case CasStep.Remove unused -> {
-                    long version = batch.getHeader(step.key()).version();
-                    if (version != 0) {
-                        batch.compareAndDelete(step.key(), version);
-                        emitDelete(index, step.key(), version);
-                    }
-                }
+                case CasStep.Delete unused -> delete(index, step.key());
+                case CasStep.Remove unused -> delete(index, step.key());
                 case CasStep.Check unused -> {}
             }
         }
@@ -351,16 +396,14 @@ final class CommandExecutor {
         if (changes == null) {
             return;
         }
-        if (listedBytes - listedBytesBeforeEntry >= MAX_ENTRY_LISTED_BYTES) {
-            throw new BlockedException();
-        }
+        checkMayLoad();
         SortedMap<Bytes, Long> versions = batch.listVersions(range);
         if (versions == null) {
-            listedBytes += MAX_ENTRY_LISTED_BYTES;
+            loadedBytes += MAX_ENTRY_LOADED_BYTES;
             changes.add(new KvChange.DeleteRange(index, range));
         } else {
             versions.forEach((key, version) -> {
-                listedBytes += key.size() + EVENT_OVERHEAD_BYTES;
+                loadedBytes += key.size() + EVENT_OVERHEAD_BYTES;
                 emitDelete(index, key, version);
             });
         }

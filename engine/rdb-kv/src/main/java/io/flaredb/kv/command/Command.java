@@ -32,6 +32,7 @@ public sealed interface Command {
             case RawPutAll unused -> true;
             case CasPut unused -> true;
             case CasIncrement unused -> true;
+            case CasExpire unused -> true;
             case CompareAndSwap unused -> true;
             case Restore restore ->
                     restore.step() instanceof RestoreStep.Load
@@ -44,6 +45,7 @@ public sealed interface Command {
             case RawDelete unused -> false;
             case RawDeleteRange unused -> false;
             case CompareAndDelete unused -> false;
+            case CasDelete unused -> false;
             case CasDeleteRange unused -> false;
             case CasBatch(List<CasStep> steps) ->
                     steps.stream().anyMatch(CasStep.Write.class::isInstance);
@@ -125,7 +127,7 @@ public sealed interface Command {
         return Set.of();
     }
 
-    /** A write of one CAS key's value. */
+    /** A write that gives one CAS key a new version. */
     sealed interface CasWrite extends SingleKey {
 
         ExpiryChange expiry();
@@ -213,6 +215,19 @@ public sealed interface Command {
     record CompareAndDelete(Bytes key, long expectedVersion) implements SingleKey {}
 
     /**
+     * Deletes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
+     * version 0, or {@link CommandResult.Conflict} if the key is absent.
+     */
+    record CasDelete(Bytes key) implements SingleKey {}
+
+    /**
+     * Writes a CAS key's current value with another expiry. The result is {@link
+     * CommandResult.Swapped} with the new version, or {@link CommandResult.Conflict} if the key is
+     * absent.
+     */
+    record CasExpire(Bytes key, ExpiryChange expiry) implements CasWrite {}
+
+    /**
      * Executes all steps if every key has its expected version, and none otherwise. The result is
      * {@link CommandResult.BatchSwapped} or {@link CommandResult.BatchConflict}.
      *
@@ -227,8 +242,7 @@ public sealed interface Command {
         public Set<Bytes> attachedLeases() {
             Set<Bytes> leaseIds = new LinkedHashSet<>();
             for (CasStep step : steps) {
-                if (step instanceof CasStep.Write write
-                        && write.expiry() instanceof ExpiryChange.Attach(Bytes leaseId)) {
+                if (step.expiry() instanceof ExpiryChange.Attach(Bytes leaseId)) {
                     leaseIds.add(leaseId);
                 }
             }
@@ -238,8 +252,7 @@ public sealed interface Command {
         @Override
         public boolean needsStamp() {
             for (CasStep step : steps) {
-                if (step instanceof CasStep.Write write
-                        && write.expiry() instanceof ExpiryChange.After) {
+                if (step.expiry() instanceof ExpiryChange.After) {
                     return true;
                 }
             }

@@ -32,9 +32,12 @@ import java.util.List;
  * CAS delete range    [u8 14][u16 start size][start][u16 end size][end]
  * CAS put             [u8 15][expiry][u16 key size][key][value]
  * CAS increment       [u8 16][expiry][i64 delta][key]
+ * CAS delete          [u8 60][key]
+ * CAS expire          [u8 61][expiry][key]
  * reject ended lease  [u8 23][lease ID, 16 bytes]
  *
- * expiry              [u8 0] keep; [u8 1] clear; [u8 2][u64 TTL ms]; [u8 3][lease ID, 16 bytes]
+ * expiry              [u8 0] keep; [u8 1] clear; [u8 2][u64 TTL ms]; [u8 3][lease ID, 16 bytes];
+ *                     [u8 4][u64 TTL ms] if the key is created
  * </pre>
  *
  * <p>{@link LeaseCommandCodec}, {@link TransactionCommandCodec} and {@link RaftCommandCodec} use
@@ -53,6 +56,8 @@ final class CommandCodec {
     private static final byte CAS_INCREMENT = 16;
     private static final byte REJECT_ENDED_LEASE = 23;
     private static final byte EXTENSION = 27;
+    private static final byte CAS_DELETE = 60;
+    private static final byte CAS_EXPIRE = 61;
 
     private static final byte STEP_SWAP = 1;
     private static final byte STEP_DELETE = 2;
@@ -64,6 +69,7 @@ final class CommandCodec {
     private static final byte EXPIRY_CLEAR = 1;
     private static final byte EXPIRY_AFTER = 2;
     private static final byte EXPIRY_ATTACH = 3;
+    private static final byte EXPIRY_AFTER_IF_CREATED = 4;
 
     private static final int MAX_ENCODED_KEY_BYTES = 0xFFFF;
 
@@ -97,6 +103,8 @@ final class CommandCodec {
                             Long.BYTES + keySize(key) + value.size();
                     case Command.CompareAndDelete(Bytes key, long unused) ->
                             Long.BYTES + key.size();
+                    case Command.CasDelete(Bytes key) -> key.size();
+                    case Command.CasExpire(Bytes key, var unused) -> key.size();
                     case Command.CasBatch(var steps) -> stepsSize(steps);
                     case Command.CasDeleteRange(KeyRange range) -> rangeSize(range);
                 };
@@ -132,6 +140,9 @@ final class CommandCodec {
                             .put(value.unsafeArray());
             case Command.CompareAndDelete(Bytes key, long expected) ->
                     out.put(COMPARE_AND_DELETE).putLong(expected).put(key.unsafeArray());
+            case Command.CasDelete(Bytes key) -> out.put(CAS_DELETE).put(key.unsafeArray());
+            case Command.CasExpire(Bytes key, var expiry) ->
+                    putExpiry(out.put(CAS_EXPIRE), expiry).put(key.unsafeArray());
             case Command.CasBatch(var steps) -> putSteps(out.put(CAS_BATCH), steps);
             case Command.CasDeleteRange(KeyRange range) ->
                     putRange(out.put(CAS_DELETE_RANGE), range);
@@ -176,6 +187,11 @@ final class CommandCodec {
                 long expected = in.getLong();
                 yield new Command.CompareAndDelete(getRest(in), expected);
             }
+            case CAS_DELETE -> new Command.CasDelete(getRest(in));
+            case CAS_EXPIRE -> {
+                ExpiryChange expiry = getExpiry(in);
+                yield new Command.CasExpire(getRest(in), expiry);
+            }
             case CAS_BATCH -> new Command.CasBatch(getSteps(in));
             case CAS_DELETE_RANGE -> new Command.CasDeleteRange(getRange(in));
             default -> throw unknownTag("a Raft log entry", tag);
@@ -206,7 +222,8 @@ final class CommandCodec {
         return switch (expiry) {
             case ExpiryChange.Keep unused -> out.put(EXPIRY_KEEP);
             case ExpiryChange.Clear unused -> out.put(EXPIRY_CLEAR);
-            case ExpiryChange.After(long ttlMillis) -> out.put(EXPIRY_AFTER).putLong(ttlMillis);
+            case ExpiryChange.After(long ttlMillis, boolean ifCreated) ->
+                    out.put(ifCreated ? EXPIRY_AFTER_IF_CREATED : EXPIRY_AFTER).putLong(ttlMillis);
             case ExpiryChange.Attach(Bytes leaseId) ->
                     out.put(EXPIRY_ATTACH).put(leaseId.unsafeArray());
         };
@@ -218,6 +235,7 @@ final class CommandCodec {
             case EXPIRY_KEEP -> ExpiryChange.KEEP;
             case EXPIRY_CLEAR -> ExpiryChange.CLEAR;
             case EXPIRY_AFTER -> new ExpiryChange.After(in.getLong());
+            case EXPIRY_AFTER_IF_CREATED -> new ExpiryChange.After(in.getLong(), true);
             case EXPIRY_ATTACH -> new ExpiryChange.Attach(getLeaseId(in));
             default -> throw unknownTag("an expiry in the Raft log", tag);
         };

@@ -56,6 +56,21 @@ class BoundedApplyTest extends StateMachineFixture {
     }
 
     @Test
+    void defersExpiryChangesOnceTheirEntryHasCopiedALargeValue() {
+        storeLargeValues();
+
+        assertThat(
+                        allocatedBytes(
+                                batchOf(
+                                        KEYS.stream()
+                                                .map(key ->
+                                                        new Command.CasExpire(
+                                                                key, ExpiryChange.CLEAR)))))
+                .isLessThan(16L * LARGE.size());
+        assertThat(KEYS.stream().filter(key -> engine.getHeader(key).expiry() == null)).hasSize(1);
+    }
+
+    @Test
     void defersRangeDeletesOnceTheirEntryHasListedManyKeys() {
         KvStateMachine watched = watchedMachineWithPrefixes("a", "b");
 

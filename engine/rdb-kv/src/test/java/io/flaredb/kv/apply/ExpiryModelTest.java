@@ -224,7 +224,7 @@ final class ExpiryModelTest extends StateMachineFixture {
         switch (change) {
             case ExpiryChange.Keep unused -> {}
             case ExpiryChange.Clear unused -> expiries.remove(key);
-            case ExpiryChange.After(long ttl) ->
+            case ExpiryChange.After(long ttl, boolean unused) ->
                     expiries.put(key, new KeyExpiry.Deadline(regionTime + ttl));
             case ExpiryChange.Attach(Bytes lease) ->
                     expiries.put(key, new KeyExpiry.Attached(lease));

@@ -32,6 +32,8 @@ final class ModelStore {
             case Command.TransactionCommand unused ->
                     throw new AssertionError("not modelled: " + command);
             case Command.Restore unused -> throw new AssertionError("not modelled: " + command);
+            case Command.CasDelete unused -> throw new AssertionError("not modelled: " + command);
+            case Command.CasExpire unused -> throw new AssertionError("not modelled: " + command);
             case Command.LeaseCommand unused ->
                     throw new IllegalArgumentException("the model has no leases");
             case Command.RawPut(var key, var value) -> {

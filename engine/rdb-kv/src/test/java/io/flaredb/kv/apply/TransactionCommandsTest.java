@@ -17,6 +17,7 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.KeyExpiry;
 import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
@@ -98,6 +99,8 @@ class TransactionCommandsTest extends StateMachineFixture {
         apply(prepare(SECOND, new CasStep.Check(A, 0)));
         apply(new Command.Finish(FIRST, true));
         assertThat(log(new Command.CasIncrement(A, 1))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasDelete(A))).isEqualTo(BLOCKED);
+        assertThat(log(new Command.CasExpire(A, ExpiryChange.CLEAR))).isEqualTo(BLOCKED);
         assertThat(log(new Command.CasDeleteRange(KeyRange.ALL))).isEqualTo(BLOCKED);
         assertThat(log(new Command.RawPut(A, A))).isNotEqualTo(BLOCKED);
     }
@@ -155,6 +158,46 @@ class TransactionCommandsTest extends StateMachineFixture {
 
         assertThat(engine.getVersioned(A)).isNull();
         assertThat(table().blocks(Footprint.writing(A))).isFalse();
+    }
+
+    @Test
+    void ttlForANewKeyReplacesAnOverdueKey() {
+        ExpiryChange window = new ExpiryChange.After(10, true);
+        CasStep step = new CasStep.Put(A, B, window);
+        long nowMillis = 0;
+        apply(new Command.CasPut(A, A, window));
+        for (Command command :
+                List.of(
+                        new Command.CasIncrement(A, 1, window),
+                        new Command.CasBatch(List.of(step)),
+                        prepare(FIRST, step))) {
+            nowMillis += 11;
+            log(new RaftCommand.Stamped(nowMillis, new RaftCommand.Write(command)));
+            apply(new Command.Finish(FIRST, true));
+            assertThat(engine.getHeader(A).expiry())
+                    .isEqualTo(new KeyExpiry.Deadline(nowMillis + 10));
+        }
+    }
+
+    @Test
+    void ttlForANewKeyWaitsForTheLocksOfAnOverdueKey() {
+        Command count = new Command.CasIncrement(A, 1, new ExpiryChange.After(10, true));
+        apply(count);
+        apply(prepare(FIRST, new CasStep.Check(A, 1)));
+        assertThat(log(new RaftCommand.Stamped(100, new RaftCommand.Write(count))))
+                .isEqualTo(BLOCKED);
+        assertThat(engine.getVersioned(A)).isNotNull();
+        apply(COMMIT);
+        assertThat(apply(count)).isEqualTo(new CommandResult.Incremented(2, 1));
+    }
+
+    @Test
+    void staleTimerSparesAKeyWhoseExpiryHasChanged() {
+        apply(new Command.CasPut(A, B, new ExpiryChange.After(10)));
+        apply(new Command.CasExpire(A, new ExpiryChange.After(500)));
+        log(new RaftCommand.Stamped(100, new RaftCommand.Expire(List.of(A))));
+        assertThat(engine.getVersioned(A))
+                .isEqualTo(new CasValue(2, B, new KeyExpiry.Deadline(500)));
     }
 
     @Test

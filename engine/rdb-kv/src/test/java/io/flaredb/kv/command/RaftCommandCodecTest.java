@@ -75,6 +75,10 @@ class RaftCommandCodecTest {
                         new Command.CasPut(KEY, KEY, new ExpiryChange.After(Long.MAX_VALUE))),
                 new RaftCommand.Write(new Command.CasIncrement(KEY, 1, ExpiryChange.CLEAR)),
                 new RaftCommand.Write(
+                        new Command.CasIncrement(KEY, 1, new ExpiryChange.After(5, true))),
+                new RaftCommand.Write(new Command.CasDelete(KEY)),
+                new RaftCommand.Write(new Command.CasExpire(KEY, new ExpiryChange.After(5))),
+                new RaftCommand.Write(
                         new Command.CompareAndSwap(KEY, 1, KEY, new ExpiryChange.Attach(LEASE))),
                 new RaftCommand.Write(
                         new Command.CasBatch(

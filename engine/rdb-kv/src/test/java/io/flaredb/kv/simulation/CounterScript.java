@@ -13,6 +13,7 @@ import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
+import java.util.function.LongPredicate;
 
 /** Writes, increments, deletes and expires single keys. */
 final class CounterScript {
@@ -43,7 +44,26 @@ final class CounterScript {
                 choose.oneIn(4)
                         ? ExpiryChange.CLEAR
                         : new ExpiryChange.After(1L + choose.below(30));
-        switch (choose.below(4)) {
+        switch (choose.below(7)) {
+            case 4 -> sendIfPresent(new Command.CasDelete(key), () -> model.delete(key));
+            case 5 ->
+                    sendIfPresent(
+                            new Command.CasExpire(key, expiry), () -> model.setExpiry(key, expiry));
+            case 6 -> {
+                var window = new ExpiryChange.After(1L + choose.below(30), true);
+                client.send(
+                        key,
+                        new Command.CasIncrement(key, value, window),
+                        unused ->
+                                model.add(
+                                        key,
+                                        value,
+                                        window,
+                                        cluster.leader()
+                                                .engine()
+                                                .applyState(cluster.ownerOf(key))
+                                                .regionTimeMillis()));
+            }
             case 0 ->
                     client.send(
                             key,
@@ -64,11 +84,19 @@ final class CounterScript {
     }
 
     private void sendConditional(Command.SingleKey command, long version, Runnable effect) {
+        sendIf(command, current -> current == version, effect);
+    }
+
+    private void sendIfPresent(Command.SingleKey command, Runnable effect) {
+        sendIf(command, current -> current != 0, effect);
+    }
+
+    private void sendIf(Command.SingleKey command, LongPredicate version, Runnable effect) {
         client.send(
                 command.key(),
                 command,
                 result -> {
-                    boolean matches = model.version(command.key()) == version;
+                    boolean matches = version.test(model.version(command.key()));
                     assertThat(result)
                             .isInstanceOf(
                                     matches

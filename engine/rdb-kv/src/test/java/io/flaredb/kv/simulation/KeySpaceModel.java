@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.KeyExpiry;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -55,8 +56,24 @@ final class KeySpaceModel {
 
     void put(Bytes key, long value, ExpiryChange expiry) {
         values.put(key, value);
-        if (expiry instanceof ExpiryChange.After(long ttlMillis)) {
-            deadlinesMillis.put(key, cluster.nowMillis() + ttlMillis);
+        setExpiry(key, expiry);
+    }
+
+    /** Adds to a counter, which starts again if the TTL is only for a new key and has passed. */
+    void add(Bytes key, long delta, ExpiryChange.After window, long regionMillis) {
+        CasValue seen = lastSeen.get(key);
+        if (seen == null
+                || (seen.expiry() instanceof KeyExpiry.Deadline deadline
+                        && deadline.hasPassed(regionMillis))) {
+            put(key, delta, window);
+        } else {
+            add(key, delta);
+        }
+    }
+
+    void setExpiry(Bytes key, ExpiryChange expiry) {
+        if (expiry instanceof ExpiryChange.After after) {
+            deadlinesMillis.put(key, cluster.nowMillis() + after.ttlMillis());
         } else if (expiry instanceof ExpiryChange.Clear) {
             deadlinesMillis.remove(key);
         }

@@ -350,7 +350,7 @@ public final class CasEvaluator {
             Bytes key, CasHeader current, long version, Bytes value, ExpiryChange change) {
         KeyExpiry expiry = current.expiry();
         if (!(change instanceof ExpiryChange.Keep)) {
-            expiry = resolve(change, expiry);
+            expiry = resolve(change, current);
             updateIndex(key, current, expiry);
         }
         replace(key, current, new CasValue(version, value, expiry));
@@ -358,12 +358,15 @@ public final class CasEvaluator {
         return version;
     }
 
-    private @Nullable KeyExpiry resolve(ExpiryChange change, @Nullable KeyExpiry current) {
+    private @Nullable KeyExpiry resolve(ExpiryChange change, CasHeader current) {
         return switch (change) {
-            case ExpiryChange.Keep unused -> current;
+            case ExpiryChange.Keep unused -> current.expiry();
             case ExpiryChange.Clear unused -> null;
-            case ExpiryChange.After(long ttlMillis) ->
-                    KeyExpiry.Deadline.after(variable(RegionVariable.REGION_TIME), ttlMillis);
+            case ExpiryChange.After(long ttlMillis, boolean ifCreated) ->
+                    ifCreated && current.version() != 0
+                            ? current.expiry()
+                            : KeyExpiry.Deadline.after(
+                                    variable(RegionVariable.REGION_TIME), ttlMillis);
             case ExpiryChange.Attach(Bytes leaseId) -> new KeyExpiry.Attached(leaseId);
         };
     }

@@ -6,6 +6,11 @@ import io.flaredb.bytes.Bytes;
 public sealed interface CasStep {
     Bytes key();
 
+    /** Returns the step's effect on the expiry of a key that it writes. */
+    default ExpiryChange expiry() {
+        return ExpiryChange.KEEP;
+    }
+
     /** A step that requires its key to have a version. */
     sealed interface Conditional extends CasStep {
         /** Returns the version that the key must have, unsigned; 0 means that it must be absent. */
@@ -15,8 +20,6 @@ public sealed interface CasStep {
     /** A step that writes a value. */
     sealed interface Write extends CasStep {
         Bytes value();
-
-        ExpiryChange expiry();
     }
 
     /** Writes {@code value} if the key has the expected version. */

@@ -17,8 +17,13 @@ public sealed interface ExpiryChange {
      * The key gets a deadline, counted from the region time at which the write is applied.
      *
      * @param ttlMillis at least 1
+     * @param ifCreated whether an existing key keeps its expiry instead
      */
-    record After(long ttlMillis) implements ExpiryChange {
+    record After(long ttlMillis, boolean ifCreated) implements ExpiryChange {
+        public After(long ttlMillis) {
+            this(ttlMillis, false);
+        }
+
         public After {
             if (ttlMillis < 1) {
                 throw new IllegalArgumentException(

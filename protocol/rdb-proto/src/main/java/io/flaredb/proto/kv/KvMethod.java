@@ -170,6 +170,20 @@ public final class KvMethod<Q, R> {
                             BatchResponse::getCasIncrement,
                             BatchResponse.Builder::setCasIncrement));
 
+    public static final KvMethod<CasExpireRequest, CompareAndSwapResponse> CAS_EXPIRE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getCasExpireMethod(),
+                    CasExpireRequest::getContext,
+                    CompareAndSwapResponse::hasRegionError,
+                    CompareAndSwapResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.CAS_EXPIRE,
+                            BatchCommand::getCasExpire,
+                            BatchCommand.Builder::setCasExpire,
+                            BatchResponse::getCasExpire,
+                            BatchResponse.Builder::setCasExpire));
+
     public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET =
             define(
                     Kind.READ,

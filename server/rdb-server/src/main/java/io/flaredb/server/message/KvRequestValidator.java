@@ -166,11 +166,15 @@ public final class KvRequestValidator {
                 rejectIfPresent(ExpiryLimits.keyTtlProblem(expiry.getTtlMs()));
                 yield new ExpiryChange.After(expiry.getTtlMs());
             }
+            case TTL_MS_IF_CREATED -> {
+                rejectIfPresent(ExpiryLimits.keyTtlProblem(expiry.getTtlMsIfCreated()));
+                yield new ExpiryChange.After(expiry.getTtlMsIfCreated(), true);
+            }
             case LEASE_ID -> new ExpiryChange.Attach(Bytes.wrap(expiry.getLeaseId().toByteArray()));
             case NONE -> ExpiryChange.CLEAR;
             case KIND_NOT_SET ->
                     throw new IllegalArgumentException(
-                            "the expiry is empty; set ttl_ms, lease_id or none, or omit it");
+                            "the expiry is empty; set ttl_ms, ttl_ms_if_created, lease_id or none, or omit it");
         };
     }
 

@@ -247,6 +247,7 @@ public final class RegionRecoverer {
                     steps.stream().filter(CasStep.Write.class::isInstance).map(CasStep::key);
             case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
             case Command.CompareAndDelete unused -> Stream.empty();
+            case Command.CasDelete unused -> Stream.empty();
             case Command.Decide unused -> Stream.empty();
             case Command.Finish unused -> Stream.empty();
             case Command.DeleteCommitRecords unused -> Stream.empty();

@@ -8,6 +8,7 @@ import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
+import io.flaredb.proto.kv.CasExpireRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
@@ -106,6 +107,7 @@ final class KvOperations {
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
         register(KvMethod.CAS_PUT, this::casPut);
         register(KvMethod.CAS_INCREMENT, this::casIncrement);
+        register(KvMethod.CAS_EXPIRE, KvOperations::casExpire);
         register(KvMethod.CAS_GET, this::casGet);
         register(KvMethod.CAS_GET_VERSION, this::casGetVersion);
         register(KvMethod.CAS_SCAN, this::casScan);
@@ -252,9 +254,18 @@ final class KvOperations {
             CompareAndDeleteRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         boolean wantValue = request.getWantCurrentValue();
+        long expected = request.getExpectedVersion();
+        boolean anyVersion = request.getAnyVersion();
+        if (anyVersion && expected != 0) {
+            throw new IllegalArgumentException(
+                    "expected_version is %s; with any_version it must be 0"
+                            .formatted(Long.toUnsignedString(expected)));
+        }
         return new Write<>(
-                KeyAccess.READ_WRITE,
-                new Command.CompareAndDelete(key, request.getExpectedVersion()),
+                anyVersion ? KeyAccess.WRITE : KeyAccess.READ_WRITE,
+                anyVersion
+                        ? new Command.CasDelete(key)
+                        : new Command.CompareAndDelete(key, expected),
                 request.getRequestId(),
                 (result, context) ->
                         ResponseMapper.compareAndSwap(
@@ -283,6 +294,20 @@ final class KvOperations {
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 (result, unused) -> ResponseMapper.casIncrement(result));
+    }
+
+    private static KvOperation<CompareAndSwapResponse> casExpire(CasExpireRequest request) {
+        if (!request.hasExpiry() || request.getExpiry().hasTtlMsIfCreated()) {
+            throw new IllegalArgumentException(
+                    "the new expiry leaves an existing key unchanged; it must be a TTL, a lease or none");
+        }
+        return new Write<>(
+                KeyAccess.WRITE,
+                new Command.CasExpire(
+                        KvRequestValidator.key(request.getKey()),
+                        KvRequestValidator.expiry(true, request.getExpiry())),
+                request.getRequestId(),
+                (result, unused) -> ResponseMapper.compareAndSwap(result, false, false));
     }
 
     private Read<CasGetResponse> casRead(

@@ -35,6 +35,7 @@ public final class TrafficMeter {
                     KvMethod.CAS_COUNT,
                     KvMethod.CAS_PUT,
                     KvMethod.CAS_INCREMENT,
+                    KvMethod.CAS_EXPIRE,
                     KvMethod.CAS_BATCH,
                     KvMethod.CAS_DELETE_RANGE,
                     KvMethod.COMPARE_AND_SWAP,

@@ -18,6 +18,7 @@ import io.flaredb.proto.kv.CasIncrementResponse;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
@@ -151,6 +152,26 @@ class KvOperationsTest {
         assertThat(casKeys()).containsExactly("c");
         assertThat(resolve(id(1)).hasWritten()).isTrue();
         assertThat(resolve(id(2)).hasWritten()).isTrue();
+    }
+
+    @Test
+    void duplicateDeleteWithoutAVersionSparesANewKey() {
+        var put = casPutRequest("f", "v").build();
+        var delete =
+                CompareAndDeleteRequest.newBuilder()
+                        .setContext(put.getContext())
+                        .setKey(put.getKey())
+                        .setAnyVersion(true);
+        for (int sequence = 1; sequence <= 2; sequence++) {
+            var request = delete.setRequestId(id(sequence)).build();
+            var original = call(KvMethod.COMPARE_AND_DELETE, request);
+            call(KvMethod.CAS_PUT, put);
+
+            assertThat(original.hasSwapped()).as("the key existed").isEqualTo(sequence == 2);
+            assertThat(call(KvMethod.COMPARE_AND_DELETE, request)).isEqualTo(original);
+            assertThat(resolve(id(sequence)).getSwap()).isEqualTo(original);
+            assertThat(casKeys()).contains("f");
+        }
     }
 
     @Test

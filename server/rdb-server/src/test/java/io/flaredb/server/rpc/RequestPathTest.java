@@ -15,6 +15,7 @@ import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CommitRequest;
+import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.ExtensionRequest;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
@@ -74,6 +75,7 @@ class RequestPathTest {
                     KvMethod.RAW_BATCH_PUT,
                     KvMethod.RAW_DELETE_RANGE,
                     KvMethod.CAS_PUT,
+                    KvMethod.CAS_EXPIRE,
                     KvMethod.CAS_DELETE_RANGE,
                     KvMethod.RESOLVE_WRITE);
 
@@ -223,6 +225,18 @@ class RequestPathTest {
     }
 
     @Test
+    void deleteWithoutAVersionNeedsOnlyTheWritePermission() {
+        var delete =
+                requestThatAccessesSecret(KvMethod.COMPARE_AND_DELETE).toBuilder()
+                        .setAnyVersion(true)
+                        .build();
+        grantOnly(SECRET, Permission.PERMISSION_READ);
+        assertThat(isAllowed(Transport.UNARY, KvMethod.COMPARE_AND_DELETE, delete)).isFalse();
+        grantOnly(SECRET, Permission.PERMISSION_WRITE);
+        assertThat(isAllowed(Transport.UNARY, KvMethod.COMPARE_AND_DELETE, delete)).isTrue();
+    }
+
+    @Test
     void resolveWriteRevealsNoValueWithoutReadPermission() {
         var increment = requestThatAccessesSecret(KvMethod.CAS_INCREMENT);
         var resolve =
@@ -305,9 +319,6 @@ class RequestPathTest {
             if (field.getName().equals("reservation")) {
                 continue; // it would make the read require write permission
             }
-            if (field.getName().equals("expiry")) {
-                continue; // it needs no permission, and an empty one is invalid
-            }
             Object value =
                     switch (field.getName()) {
                         case "context" -> store.context();
@@ -317,6 +328,7 @@ class RequestPathTest {
                         case "start_key" -> KEY;
                         case "ranges" -> List.of();
                         case "limit" -> 10;
+                        case "expiry" -> ExpiryChange.newBuilder().setTtlMs(3_600_000).build();
                         case "entries" ->
                                 keys.stream()
                                         .map(key -> KeyValue.newBuilder().setKey(key).build())

@@ -22,6 +22,11 @@ import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
 import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.lease.Leases;
+import io.flaredb.client.typed.Codec;
+import io.flaredb.client.typed.TypedKv;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.cluster.LocalCluster;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -30,7 +35,10 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -97,6 +105,108 @@ abstract class ExpiryContract {
             assertThat(read().ttl().orElseThrow()).isBetween(HOUR.minus(DEADLINE), first);
 
             write.run(Expiry.none());
+            assertThat(read().ttl()).isEmpty();
+        }
+    }
+
+    @Test
+    void everyWriteCanSetATtlOnlyIfItCreatesTheKey() {
+        for (WriteWithExpiry write : writes()) {
+            cas.delete(KEY);
+            write.run(Expiry.afterIfCreated(HOUR));
+            write.run(Expiry.afterIfCreated(HOUR.multipliedBy(2)));
+            assertThat(read().ttl().orElseThrow()).isBetween(HOUR.minus(DEADLINE), HOUR);
+
+            write.run(Expiry.none());
+            write.run(Expiry.afterIfCreated(HOUR));
+            assertThat(read().ttl()).isEmpty();
+            assertThatThrownBy(() -> write.run(Expiry.afterIfCreated(Duration.ZERO)))
+                    .isInstanceOf(InvalidRequestException.class);
+        }
+        assertThat(cas.update(KEY, unused -> VALUE, Expiry.afterIfCreated(HOUR)).ttl()).isEmpty();
+        assertThat(cas.update(NEIGHBOR, unused -> VALUE, Expiry.afterIfCreated(HOUR)).ttl())
+                .contains(HOUR);
+    }
+
+    @Test
+    void transactionCreatesAKeyOnlyWithItsFirstPutOrAfterADelete() {
+        cas.put(KEY, VALUE);
+        db.transaction(tx -> {
+            tx.delete(KEY);
+            tx.put(KEY, VALUE, Expiry.afterIfCreated(HOUR));
+            tx.put(NEIGHBOR, VALUE);
+            tx.put(NEIGHBOR, VALUE, Expiry.afterIfCreated(HOUR));
+            return true;
+        });
+        assertThat(read().ttl()).isPresent();
+        assertThat(cas.get(NEIGHBOR).orElseThrow().ttl()).isEmpty();
+    }
+
+    @Test
+    void rateLimiterStartsANewWindowAlthoughItsCallsContinue() {
+        TypedKv<Long> requests = db.typed("requests/", Codec.LONG);
+        Expiry window = Expiry.afterIfCreated(Duration.ofMillis(300));
+        requests.increment("alice", 1, window);
+        await().atMost(DEADLINE)
+                .pollInterval(Duration.ofMillis(10))
+                .until(() -> requests.increment("alice", 1, window).value() == 1);
+    }
+
+    @Test
+    void expireKeepsTheValueAndIsAWriteLikeAnyOther() throws InterruptedException {
+        Bytes large = Bytes.wrap(new byte[100_000]);
+        long version = cas.put(KEY, large);
+        BlockingQueue<WatchEvent> events = new LinkedBlockingQueue<>();
+        try (Watch unused = db.watches().watch(KEY, WatchOptions.DEFAULT, events::add)) {
+            assertThat(cas.expire(KEY, Expiry.after(HOUR))).hasValue(version + 1);
+            assertThat(events.take())
+                    .isInstanceOfSatisfying(
+                            WatchEvent.Put.class,
+                            put -> {
+                                assertThat(put.version()).isEqualTo(version + 1);
+                                assertThat(put.value()).isEqualTo(large);
+                            });
+        }
+        assertThat(read().ttl()).isPresent();
+
+        LeaseId id = leases.grantUnmanaged(HOUR);
+        cas.async().expire(KEY, Expiry.lease(id)).join();
+        assertThat(read().lease()).contains(id);
+        cas.expire(KEY, Expiry.none());
+        leases.revoke(id);
+        assertThatThrownBy(() -> cas.expire(KEY, Expiry.lease(id)))
+                .isInstanceOf(LeaseEndedException.class);
+        assertThat(read()).isEqualTo(new VersionedValue(version + 3, large));
+
+        cas.expire(KEY, Expiry.after(Duration.ofMillis(1)));
+        await().atMost(DEADLINE).until(() -> cas.get(KEY).isEmpty());
+    }
+
+    @Test
+    void expireCreatesNoKeyAndNeedsANewExpiry() {
+        TypedKv<String> view = db.typed("", Codec.STRING);
+        assertThat(view.expire("a", Expiry.after(HOUR))).isEmpty();
+        assertThat(view.async().expire("a", Expiry.none()).join()).isEmpty();
+        assertThat(cas.get(KEY)).isEmpty();
+        for (Expiry unchanged : List.of(Expiry.keep(), Expiry.afterIfCreated(HOUR))) {
+            assertThatThrownBy(() -> cas.expire(KEY, unchanged))
+                    .isInstanceOf(InvalidRequestException.class)
+                    .hasMessageContaining("a TTL, a lease or none");
+        }
+    }
+
+    @Test
+    void deleteWithoutAVersionReportsWhetherTheKeyExisted() {
+        TypedKv<String> view = db.typed("", Codec.STRING);
+        for (BooleanSupplier delete :
+                List.<BooleanSupplier>of(
+                        () -> cas.delete(KEY),
+                        () -> view.delete("a"),
+                        () -> view.async().delete("a").join())) {
+            long version = cas.put(KEY, VALUE, Expiry.after(HOUR));
+            assertThat(delete.getAsBoolean()).isTrue();
+            assertThat(delete.getAsBoolean()).isFalse();
+            assertThat(cas.put(KEY, VALUE)).isGreaterThan(version);
             assertThat(read().ttl()).isEmpty();
         }
     }
@@ -286,6 +396,11 @@ abstract class ExpiryContract {
         return List.of(
                 expiry -> cas.put(KEY, version(), VALUE, expiry),
                 expiry -> cas.put(KEY, VALUE, expiry),
+                expiry ->
+                        db.transaction(tx -> {
+                            tx.put(KEY, VALUE, expiry);
+                            return true;
+                        }),
                 expiry -> cas.increment(KEY, 1, expiry),
                 expiry -> cas.update(KEY, unused -> VALUE, expiry),
                 expiry -> cas.batch(List.of(CasOperation.swap(KEY, version(), VALUE, expiry))),

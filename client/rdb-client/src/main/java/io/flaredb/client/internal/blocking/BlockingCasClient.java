@@ -19,6 +19,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -71,6 +72,17 @@ public final class BlockingCasClient implements CasKv {
     public CasResult delete(Bytes key, long expectedVersion) {
         return FutureWaiter.write(
                 direct.delete(key, expectedVersion), WriteOutcome.Swap::new, executor);
+    }
+
+    @Override
+    public boolean delete(Bytes key) {
+        return FutureWaiter.write(direct.delete(key), WriteOutcomes::deleted, executor);
+    }
+
+    @Override
+    public OptionalLong expire(Bytes key, Expiry expiry) {
+        return FutureWaiter.write(
+                direct.expire(key, expiry), WriteOutcomes::swappedIfPresent, executor);
     }
 
     @Override

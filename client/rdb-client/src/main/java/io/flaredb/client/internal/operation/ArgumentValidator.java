@@ -32,6 +32,8 @@ public final class ArgumentValidator {
         Objects.requireNonNull(expiry, "expiry");
         if (expiry instanceof Expiry.After after) {
             rejectIfInvalid(ExpiryLimits.keyTtlProblem(ExpiryMapper.toMillis(after.ttl())));
+        } else if (expiry instanceof Expiry.AfterIfCreated after) {
+            checkExpiry(Expiry.after(after.ttl()));
         }
     }
 

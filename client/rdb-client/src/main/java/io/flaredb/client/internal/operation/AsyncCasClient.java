@@ -28,6 +28,7 @@ import io.flaredb.client.internal.spi.WriteOutcomes;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
+import io.flaredb.proto.kv.CasExpireRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
@@ -45,6 +46,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
@@ -247,15 +249,79 @@ public final class AsyncCasClient implements AsyncCasKv {
                             KvMethod.COMPARE_AND_DELETE,
                             key,
                             (region, id) ->
-                                    CompareAndDeleteRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .setKey(toProto(key))
+                                    deleteRequest(region, id, key)
                                             .setExpectedVersion(expectedVersion)
                                             .setWantCurrentValue(true)
                                             .build(),
                             deadline);
                 });
+    }
+
+    private static CompareAndDeleteRequest.Builder deleteRequest(
+            RegionRef region, RequestId id, Bytes key) {
+        return CompareAndDeleteRequest.newBuilder()
+                .setContext(region.context())
+                .setRequestId(id)
+                .setKey(toProto(key));
+    }
+
+    @Override
+    public CompletableFuture<Boolean> delete(Bytes key) {
+        return runner.startWrite(
+                "cas_delete",
+                Predicate.isEqual(key),
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return kv.write(
+                            new KvWrite<>(
+                                    KvMethod.COMPARE_AND_DELETE,
+                                    List.of(key),
+                                    (region, id) ->
+                                            deleteRequest(region, id, key)
+                                                    .setAnyVersion(true)
+                                                    .build(),
+                                    response -> toVersionIfPresent(response).isPresent(),
+                                    WriteOutcomes::deleted),
+                            deadline);
+                });
+    }
+
+    @Override
+    public CompletableFuture<OptionalLong> expire(Bytes key, Expiry expiry) {
+        return runner.startWrite(
+                "cas_expire",
+                Predicate.isEqual(key),
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkExpiry(expiry);
+                    return kv.write(
+                            new KvWrite<>(
+                                    KvMethod.CAS_EXPIRE,
+                                    List.of(key),
+                                    (region, id) -> expireRequest(region, id, key, expiry),
+                                    AsyncCasClient::toVersionIfPresent,
+                                    WriteOutcomes::swappedIfPresent),
+                            deadline);
+                });
+    }
+
+    private static CasExpireRequest expireRequest(
+            RegionRef region, RequestId id, Bytes key, Expiry expiry) {
+        var request =
+                CasExpireRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key));
+        if (ExpiryMapper.isChange(expiry)) {
+            request.setExpiry(ExpiryMapper.toProto(expiry));
+        }
+        return request.build();
+    }
+
+    private static OptionalLong toVersionIfPresent(CompareAndSwapResponse response) {
+        return KvMessageMapper.toResult(response) instanceof CasResult.Swapped swapped
+                ? OptionalLong.of(swapped.version())
+                : OptionalLong.empty();
     }
 
     /**

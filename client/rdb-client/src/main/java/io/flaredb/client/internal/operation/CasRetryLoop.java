@@ -8,6 +8,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.retry.Backoff;
+import io.flaredb.client.internal.spi.ExpiryMapper;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -197,21 +198,12 @@ final class CasRetryLoop {
             return backOff().thenComposeAsync(unused -> run(), functionExecutor);
         }
         CasResult.Swapped swapped = (CasResult.Swapped) result;
-        return CompletableFuture.completedFuture(withExpiry(swapped.version(), written, previous));
-    }
-
-    private VersionedValue withExpiry(
-            long version, Bytes value, @Nullable VersionedValue previous) {
-        Expiry expiry = keyAccess.expiry();
-        if (expiry instanceof Expiry.After after) {
-            return new VersionedValue(version, value, Optional.of(after.ttl()), Optional.empty());
-        }
-        if (expiry instanceof Expiry.WithLease lease) {
-            return new VersionedValue(version, value, Optional.empty(), Optional.of(lease.id()));
-        }
-        return expiry instanceof Expiry.Keep && previous != null
-                ? new VersionedValue(version, value, previous.ttl(), previous.lease())
-                : new VersionedValue(version, value);
+        return CompletableFuture.completedFuture(
+                ExpiryMapper.written(
+                        swapped.version(),
+                        written,
+                        keyAccess.expiry(),
+                        Optional.ofNullable(previous)));
     }
 
     private CompletableFuture<Void> backOff() {

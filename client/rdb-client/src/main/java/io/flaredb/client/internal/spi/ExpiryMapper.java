@@ -5,6 +5,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.proto.kv.ExpiryChange;
@@ -31,12 +32,32 @@ public final class ExpiryMapper {
         ExpiryChange.Builder change = ExpiryChange.newBuilder();
         if (expiry instanceof Expiry.After after) {
             change.setTtlMs(toMillis(after.ttl()));
+        } else if (expiry instanceof Expiry.AfterIfCreated after) {
+            change.setTtlMsIfCreated(toMillis(after.ttl()));
         } else if (expiry instanceof Expiry.WithLease lease) {
             change.setLeaseId(toProto(lease.id()));
         } else {
             change.setNone(NoExpiry.getDefaultInstance());
         }
         return change.build();
+    }
+
+    /** Returns the state in which a write with this expiry leaves a key. */
+    public static VersionedValue written(
+            long version, Bytes value, Expiry expiry, Optional<VersionedValue> before) {
+        Optional<Duration> ttl = Optional.empty();
+        Optional<LeaseId> lease = Optional.empty();
+        if (expiry instanceof Expiry.After after) {
+            ttl = Optional.of(after.ttl());
+        } else if (expiry instanceof Expiry.AfterIfCreated after && before.isEmpty()) {
+            ttl = Optional.of(after.ttl());
+        } else if (expiry instanceof Expiry.WithLease attached) {
+            lease = Optional.of(attached.id());
+        } else if (!(expiry instanceof Expiry.None)) {
+            ttl = before.flatMap(VersionedValue::ttl);
+            lease = before.flatMap(VersionedValue::lease);
+        }
+        return new VersionedValue(version, value, ttl, lease);
     }
 
     public static ByteString toProto(LeaseId id) {

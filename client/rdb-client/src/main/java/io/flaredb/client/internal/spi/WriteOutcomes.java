@@ -9,6 +9,8 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.net.flow.Futures;
+import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -25,6 +27,18 @@ public final class WriteOutcomes {
     /** Returns the outcome of a successful write that gave its key this version. */
     public static WriteOutcome swapped(long version) {
         return new WriteOutcome.Swap(new CasResult.Swapped(version));
+    }
+
+    /** Returns the outcome of a write that needs an existing key, given its new version. */
+    public static WriteOutcome swappedIfPresent(OptionalLong version) {
+        return version.isPresent()
+                ? swapped(version.getAsLong())
+                : new WriteOutcome.Swap(new CasResult.Conflict(0, Optional.empty()));
+    }
+
+    /** Returns the outcome of a delete without a version. */
+    public static WriteOutcome deleted(boolean existed) {
+        return swappedIfPresent(existed ? OptionalLong.of(0) : OptionalLong.empty());
     }
 
     /**

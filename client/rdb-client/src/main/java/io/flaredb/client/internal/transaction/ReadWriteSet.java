@@ -63,20 +63,16 @@ final class ReadWriteSet {
      */
     private record Write(@Nullable Bytes value, Expiry expiry) {
         Optional<VersionedValue> applyTo(Optional<VersionedValue> before) {
-            if (value == null) {
-                return Optional.empty();
+            return Optional.ofNullable(value)
+                    .map(put -> ExpiryMapper.written(0, put, expiry, before));
+        }
+
+        /** Returns the expiry of one write that has the effect of this one and a later one. */
+        Expiry followedBy(Expiry later) {
+            if (later instanceof Expiry.AfterIfCreated after) {
+                return value == null ? Expiry.after(after.ttl()) : expiry;
             }
-            Optional<VersionedValue> kept = before.filter(unused -> !ExpiryMapper.isChange(expiry));
-            return Optional.of(
-                    new VersionedValue(
-                            0,
-                            value,
-                            expiry instanceof Expiry.After after
-                                    ? Optional.of(after.ttl())
-                                    : kept.flatMap(VersionedValue::ttl),
-                            expiry instanceof Expiry.WithLease attached
-                                    ? Optional.of(attached.id())
-                                    : kept.flatMap(VersionedValue::lease)));
+            return ExpiryMapper.isChange(later) ? later : expiry;
         }
     }
 
@@ -125,8 +121,7 @@ final class ReadWriteSet {
     synchronized void addWrite(Bytes key, @Nullable Bytes value, Expiry expiry) {
         KeyState state = keys.getOrDefault(key, KeyState.UNUSED);
         Write earlier = state.write();
-        Expiry effective =
-                earlier == null || ExpiryMapper.isChange(expiry) ? expiry : earlier.expiry();
+        Expiry effective = earlier == null ? expiry : earlier.followedBy(expiry);
         replace(key, state, new KeyState(state.stored(), new Write(value, effective)));
     }
 

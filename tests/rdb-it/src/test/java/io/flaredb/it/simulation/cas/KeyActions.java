@@ -46,6 +46,7 @@ final class KeyActions {
         NONE,
         KEEP,
         TTL,
+        TTL_IF_CREATED,
         LEASE
     }
 
@@ -119,7 +120,10 @@ final class KeyActions {
     }
 
     CompletableFuture<?> put(SimulatedClient client) {
-        return put(client, newPut(world.pick(candidateKeys()), Write.ANY, null));
+        KeyHistory key = world.pick(candidateKeys());
+        return world.chance(deleteShare / 2)
+                ? swap(client, newDeletion(key, Write.ANY))
+                : put(client, newPut(key, Write.ANY, null));
     }
 
     private CompletableFuture<?> put(SimulatedClient client, Write write) {
@@ -158,7 +162,8 @@ final class KeyActions {
             var delete =
                     CompareAndDeleteRequest.newBuilder()
                             .setKey(write.key.bytes())
-                            .setExpectedVersion(write.expectedVersion)
+                            .setExpectedVersion(Math.max(0, write.expectedVersion))
+                            .setAnyVersion(write.expectedVersion == Write.ANY)
                             .build();
             return send(client, KvMethod.COMPARE_AND_DELETE, delete, List.of(write), outcome);
         }
@@ -315,6 +320,14 @@ final class KeyActions {
             lifetime =
                     new Write.Lifetime(
                             world.nowNanos() + (expiry.getTtlMs() - 1) * MILLISECOND, null);
+        } else if (kind == Expiry.TTL_IF_CREATED && kept != null) {
+            long ttlMs = world.between(1, 5_000);
+            expiry = ExpiryChange.newBuilder().setTtlMsIfCreated(ttlMs).build();
+            lifetime =
+                    expectedVersion != 0
+                            ? kept
+                            : new Write.Lifetime(
+                                    world.nowNanos() + (ttlMs - 1) * MILLISECOND, null);
         } else if (kind == Expiry.LEASE && lease != null) {
             expiry =
                     ExpiryChange.newBuilder()

@@ -78,7 +78,7 @@ final class Write {
 
     /** Returns the lease that the request names. */
     @Nullable LeaseHistory attachedLease() {
-        return expiry == null ? null : lifetime.lease();
+        return expiry != null && expiry.hasLeaseId() ? lifetime.lease() : null;
     }
 
     /** Returns a value without its padding. */
