@@ -16,6 +16,7 @@ import java.io.PrintStream;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine;
 import picocli.CommandLine.MissingParameterException;
@@ -166,6 +167,20 @@ final class ErrorReporter {
         Set<String> commands = CommandGroup.commandsOf(group);
         if (commands.isEmpty()) {
             return "unexpected argument '" + argument + "'";
+        }
+        List<String> nested =
+                Stream.of("cas", "raw")
+                        .filter(commands::contains)
+                        .filter(space ->
+                                group.subcommands()
+                                        .get(space)
+                                        .getSubcommands()
+                                        .containsKey(argument))
+                        .map(space -> "'" + space + " " + argument + "'")
+                        .toList();
+        if (!nested.isEmpty()) {
+            return "unknown command '%s'; did you mean %s?"
+                    .formatted(argument, String.join(" or ", nested));
         }
         // picocli suggests any name that shares a letter pair, so the full list is always shown
         // too.

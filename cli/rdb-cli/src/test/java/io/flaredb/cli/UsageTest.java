@@ -20,6 +20,8 @@ class UsageTest {
             quoteCharacter = '`',
             textBlock =
 """
+get k                                  | unknown command 'get'; did you mean 'cas get' or 'raw get'?
+increment k                            | unknown command 'increment'; did you mean 'cas increment'?
 raws                                   | unknown command 'raws'; did you mean raw? Expected one of dev, node, init, pd, server
 xyzzy                                  | unknown command 'xyzzy'; expected one of dev, node, init, pd, server, raw, cas,
 xyzzy                                  | bench, completion, help (see flaredb --help)

@@ -14,12 +14,15 @@ package io.flaredb.client.admin;
  * @param failedPerSecond requests that timed out, found no leader or ended with a server error.
  *     Invalid and denied requests, conflicts and redirects do not count.
  * @param rejectedPerSecond requests that were rejected because of overload, a quota or a full disk
+ * @param conflictsPerSecond compare-and-swaps, batches and commits that had a conflict. They count
+ *     like rejected requests, but exclude the etcd API.
  */
 public record RequestRates(
         double readsPerSecond,
         double writesPerSecond,
         double failedPerSecond,
-        double rejectedPerSecond) {
+        double rejectedPerSecond,
+        double conflictsPerSecond) {
     /** The rates of an idle region, store or cluster. */
-    public static final RequestRates ZERO = new RequestRates(0, 0, 0, 0);
+    public static final RequestRates ZERO = new RequestRates(0, 0, 0, 0, 0);
 }

@@ -50,5 +50,6 @@ public record ServerStatus(String address, List<PeerContact> peers, Optional<Loc
             long regionId, KeyRange range, List<Long> storeIds, OptionalLong leaderStoreId) {}
 
     /** The requests since the start of the store. Removing a replica may lower the first two. */
-    public record RequestTotals(long reads, long writes, long failed, long rejected) {}
+    public record RequestTotals(
+            long reads, long writes, long failed, long rejected, long conflicts) {}
 }

@@ -110,6 +110,7 @@ public final class LocalNodeCache implements StatusRegistry {
                 Math.max(0, after.reads() - before.reads()) / seconds,
                 Math.max(0, after.writes() - before.writes()) / seconds,
                 (after.failed() - before.failed()) / seconds,
-                (after.rejected() - before.rejected()) / seconds);
+                (after.rejected() - before.rejected()) / seconds,
+                (after.conflicts() - before.conflicts()) / seconds);
     }
 }

@@ -106,6 +106,15 @@ async function loadKeys(request, mayContinue) {
   location.replace(linkWith({ space }));
 }
 
+/** Raw and CAS keys are separate, so a search in one of them can miss the key that the user means. */
+function OtherSpace({ raw, prefix }) {
+  const { data } = useQuery("keys", { raw: !raw, prefix });
+  const [space, kind] = raw ? ["cas", "CAS"] : ["raw", "raw"];
+  const href = linkWith({ space, from: null });
+  const notice = html`<p class="notice">There are matches among the <a href=${href}>${kind} keys</a>.</p>`;
+  return data?.rows.length > 0 && notice;
+}
+
 export function Keys({ params, user }) {
   const etcd = etcdSpace();
   const spaces = { ...SPACES, ...useEtcdSpaces(etcd) };
@@ -137,6 +146,7 @@ export function Keys({ params, user }) {
   const title = tree ? html`<${Breadcrumbs} root=${spaces[space]} directory=${directory} />` : spaces[space];
   const shown = tree ? treeColumns(columns, directory) : columns;
   const content = ({ rows, next }) => html`
+    ${!etcd && (params.prefix || rows.length === 0) && html`<${OtherSpace} raw=${raw} prefix=${request.prefix} />`}
     <${Card} title=${title} actions=${scope}>
       <${Table} label="Keys" columns=${shown} rows=${rows} rowKey=${(row) => row.key} empty=${empty} />
     <//>

@@ -14,6 +14,10 @@ const ERRORS = [
   { label: "Failed", color: "failed", of: (sample) => sample.rates?.failedPerSecond },
   { label: "Rejected", color: "rejected", of: (sample) => sample.rates?.rejectedPerSecond },
 ];
+const REQUESTS = [
+  ...THROUGHPUT,
+  { label: "Conflicts", color: "warn", dashed: true, of: (sample) => sample.rates?.conflictsPerSecond },
+];
 /** Dashes distinguish failures from writes, whose color is similar. */
 const ALL_RATES = [...THROUGHPUT, ...ERRORS.map((series) => ({ ...series, dashed: true }))];
 /** The verdict averages over this many samples, because rejections come in bursts. */
@@ -116,7 +120,7 @@ function Cluster({ cluster, current }) {
   return html`
     <div class="stack ${current ? "" : "stale"}">
       <div class="columns three">
-        <${Plot} label="Requests per second${suffix}" samples=${samples} series=${THROUGHPUT} format=${compact} />
+        <${Plot} label="Requests per second${suffix}" samples=${samples} series=${REQUESTS} format=${compact} />
         <${Plot} label="Errors per second${suffix}" samples=${samples} series=${ERRORS} format=${compact} />
         <${Plot} label="Latency in the stores${suffix}" samples=${samples} series=${LATENCY} format=${duration} />
       </div>

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 
 class LocalNodeTest {
     private long seconds;
-    private RequestTotals totals = new RequestTotals(100, 100, 100, 100);
+    private RequestTotals totals = new RequestTotals(100, 100, 100, 100, 100);
     private final LocalNodeCache cache =
             new LocalNodeCache(() -> TimeUnit.SECONDS.toNanos(seconds));
 
@@ -30,10 +30,10 @@ class LocalNodeTest {
         assertThat(cache.report().orElseThrow().activity()).isEmpty();
 
         seconds += 2;
-        totals = new RequestTotals(90, 104, 106, 108);
+        totals = new RequestTotals(90, 104, 106, 108, 110);
         assertThat(cache.report().orElseThrow().activity())
                 .map(LocalNodeCache.RateSample::rates)
-                .containsExactly(new RequestRates(0, 2, 3, 4));
+                .containsExactly(new RequestRates(0, 2, 3, 4, 5));
 
         seconds += 60;
         assertThat(cache.report().orElseThrow().activity()).isEmpty();

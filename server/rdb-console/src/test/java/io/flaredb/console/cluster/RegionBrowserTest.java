@@ -82,7 +82,7 @@ class RegionBrowserTest {
                 IntStream.range(0, count)
                         .mapToObj(i -> region(i, new KeyRange(key(i), key((i + 1) % count))))
                         .toList();
-        var rates = new RequestRates(0, 60, 0, 0);
+        var rates = new RequestRates(0, 60, 0, 0, 0);
         var sample =
                 new ActivitySample(
                         Instant.EPOCH,

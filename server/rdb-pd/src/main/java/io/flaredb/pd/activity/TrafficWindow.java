@@ -28,6 +28,7 @@ final class TrafficWindow {
     private Counts total = new Counts(0, 0);
     private double failed;
     private double rejected;
+    private double conflicts;
     private double seconds;
 
     /** Returns the time after a report at which the store's next one is overdue. */
@@ -41,6 +42,7 @@ final class TrafficWindow {
         seconds += report.getDurationMs() / 1e3;
         failed += (double) report.getFailed();
         rejected += (double) report.getRejected();
+        conflicts += (double) report.getConflicts();
         total = total.plus(new Counts((double) report.getReads(), (double) report.getWrites()));
         for (RegionTraffic region : report.getRegionsList()) {
             regions.merge(
@@ -60,6 +62,7 @@ final class TrafficWindow {
         return perSecond(total).toBuilder()
                 .setFailedPerSecond(failed / seconds)
                 .setRejectedPerSecond(rejected / seconds)
+                .setConflictsPerSecond(conflicts / seconds)
                 .build();
     }
 
@@ -79,6 +82,7 @@ final class TrafficWindow {
                 .setWritesPerSecond(a.getWritesPerSecond() + b.getWritesPerSecond())
                 .setFailedPerSecond(a.getFailedPerSecond() + b.getFailedPerSecond())
                 .setRejectedPerSecond(a.getRejectedPerSecond() + b.getRejectedPerSecond())
+                .setConflictsPerSecond(a.getConflictsPerSecond() + b.getConflictsPerSecond())
                 .build();
     }
 

@@ -115,6 +115,7 @@ final class RequestLimits {
         checkAtMost("writes", traffic.getWrites(), MAX_COUNTER);
         checkAtMost("failed", traffic.getFailed(), MAX_COUNTER);
         checkAtMost("rejected", traffic.getRejected(), MAX_COUNTER);
+        checkAtMost("conflicts", traffic.getConflicts(), MAX_COUNTER);
         checkAtMost("the number of regions", traffic.getRegionsCount(), MAX_TRAFFIC_REGIONS);
         for (RegionTraffic region : traffic.getRegionsList()) {
             checkAtMost("a region's reads", region.getReads(), traffic.getReads());

@@ -395,7 +395,7 @@ public final class AdmissionControl implements AutoCloseable {
             if (method != null) {
                 @SuppressWarnings("unchecked") // this call has the method's descriptor
                 var typed = (KvMethod<Q, R>) method;
-                entrance.errors().record(typed.regionError(response));
+                entrance.errors().record(typed, response);
             }
             super.sendMessage(response);
         }

@@ -26,7 +26,7 @@ record StreamResponder<R>(
     @Override
     public void respond(R response) {
         if (errors != null) {
-            errors.record(method.regionError(response));
+            errors.record(method, response);
         }
         stream.send(batching.wrapResponse(commandId, response), ticket);
     }

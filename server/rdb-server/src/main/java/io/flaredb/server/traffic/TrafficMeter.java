@@ -61,7 +61,7 @@ public final class TrafficMeter {
 
     // Guarded by this.
     private long periodStartNanos;
-    private RequestTotals reported = new RequestTotals(0, 0, 0, 0);
+    private RequestTotals reported = new RequestTotals(0, 0, 0, 0, 0);
 
     public TrafficMeter(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
@@ -81,7 +81,8 @@ public final class TrafficMeter {
                 reported.reads() + regions.stream().mapToLong(region -> region.reads.sum()).sum(),
                 reported.writes() + regions.stream().mapToLong(region -> region.writes.sum()).sum(),
                 errors.failed(),
-                errors.rejected());
+                errors.rejected(),
+                errors.conflicts());
     }
 
     /** Starts measuring a request, and returns the action to run if it succeeds. Never blocks. */
@@ -119,7 +120,8 @@ public final class TrafficMeter {
                         before.reads() + reads,
                         before.writes() + writes,
                         errors.failed(),
-                        errors.rejected());
+                        errors.rejected(),
+                        errors.conflicts());
         return Optional.of(
                 StoreTraffic.newBuilder()
                         .setDurationMs(millis)
@@ -127,6 +129,7 @@ public final class TrafficMeter {
                         .setWrites(writes)
                         .setFailed(reported.failed() - before.failed())
                         .setRejected(reported.rejected() - before.rejected())
+                        .setConflicts(reported.conflicts() - before.conflicts())
                         .addAllRegions(
                                 active.stream().sorted(BUSIEST_FIRST).limit(MAX_REGIONS).toList())
                         .putAllReadLatencies(readLatency.drain(reads))

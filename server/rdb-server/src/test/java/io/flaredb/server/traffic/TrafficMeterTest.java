@@ -2,7 +2,9 @@ package io.flaredb.server.traffic;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.NotLeader;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Peer;
@@ -62,14 +64,19 @@ class TrafficMeterTest {
                 RegionError.newBuilder()
                         .setNotLeader(NotLeader.newBuilder().setLeader(Peer.newBuilder().setId(1)))
                         .build());
+        errors.record(KvMethod.COMMIT, CommitResponse.newBuilder().setTimestamp(1).build());
+        errors.record(
+                KvMethod.COMMIT,
+                CommitResponse.newBuilder().setConflict(NotApplied.getDefaultInstance()).build());
         meter.start(KvMethod.RAW_GET, region).run();
 
         StoreTraffic report = nextReport();
+        assertThat(report.getConflicts()).isEqualTo(1);
         assertThat(report.getFailed()).isEqualTo(2);
         assertThat(report.getRejected()).isEqualTo(3);
         assertThat(nextReport().getRejected()).isZero();
         meter.start(KvMethod.RAW_GET, region).run();
-        assertThat(meter.totals(regions.values())).isEqualTo(new RequestTotals(2, 0, 2, 3));
+        assertThat(meter.totals(regions.values())).isEqualTo(new RequestTotals(2, 0, 2, 3, 1));
     }
 
     @Test

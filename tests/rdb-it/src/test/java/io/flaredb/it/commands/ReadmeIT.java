@@ -119,8 +119,9 @@ class ReadmeIT {
                     program.replace(
                             DEFAULT_PD + "\")", cluster.pdAddress() + "\", " + options + ")"));
             ProcessResult finished =
-                    FlareProcess.start(Installation.program(source.toString()), Map.of())
+                    FlareProcess.start(List.of("examples/run", source.toString()), Map.of())
                             .awaitExit();
+            assertThat(finished.stderr()).as("warnings").isEmpty();
             assertThat(finished.stdout())
                     .as(finished.toString())
                     .isEqualToIgnoringNewLines(expected);

@@ -2,6 +2,7 @@ package io.flaredb.it.console;
 
 import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -26,6 +27,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Base64;
 import java.util.List;
 import java.util.Locale;
@@ -253,6 +255,31 @@ class ConsoleIT {
                     "[aria-label=Nodes] tbody tr:nth-child(%d)".formatted(row),
                     "\\d (s|min) \\d+% [\\d.]+ MiB / [\\d.,]+ [MG]iB");
         }
+    }
+
+    @Test
+    void searchPointsToMatchesInTheOtherKeySpace() throws IOException {
+        db.raw().put(utf8("sessions/1"), utf8("ada"));
+
+        browser.open(url + "#keys?prefix=sessions/");
+        browser.awaitText("No keys start with", "There are matches among the raw keys");
+        browser.screenshot("other-key-space");
+        browser.press("raw keys");
+
+        browser.awaitText("sessions/1");
+    }
+
+    @Test
+    void chartsConflicts() throws IOException {
+        await().until(() -> {
+            db.cas().put(utf8("absent"), 1, utf8("conflict"));
+            return db.cluster().activity(Instant.EPOCH).stream()
+                    .anyMatch(sample -> sample.rates().conflictsPerSecond() > 0);
+        });
+
+        browser.open(url + "#overview");
+        browser.awaitText("Conflicts");
+        browser.screenshot("conflicts");
     }
 
     @Test

@@ -203,7 +203,8 @@ public final class ClusterInfoMapper {
                 rates.getReadsPerSecond(),
                 rates.getWritesPerSecond(),
                 rates.getFailedPerSecond(),
-                rates.getRejectedPerSecond());
+                rates.getRejectedPerSecond(),
+                rates.getConflictsPerSecond());
     }
 
     public static List<ClusterEvent> events(List<EventRecord> events) {
