@@ -136,9 +136,8 @@ public interface CasKv {
      *
      * <p>Updates that have had a conflict reserve the key in arrival order, so a function that
      * takes less than 5 s succeeds even against faster writers. A reservation delays the other
-     * updates of the key, and its other writes only if one of them has caused a further conflict.
-     * It never delays reads. The timeout must cover three runs of the function and the updates that
-     * are queued before it.
+     * writes of the key, but not plain reads. The timeout must cover two runs of the function and
+     * the updates that are queued before it.
      *
      * @param change receives the current value, or an empty one if the key does not exist, and
      *     returns the new value. It runs once per attempt, so it should have no side effects. If it

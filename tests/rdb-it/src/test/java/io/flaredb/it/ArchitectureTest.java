@@ -214,7 +214,6 @@ class ArchitectureTest {
                         // Admission, sampling and the timeouts of single requests.
                         "AdmissionControl",
                         "LatencySampler",
-                        "ReservationHandler",
                         "StoreCompactor",
                         // It runs in the command-line tool.
                         "EtcdImporter");

@@ -9,17 +9,13 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CommitRequest;
 import io.flaredb.proto.kv.KeyValue;
-import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.proto.kv.Reservation;
 import io.flaredb.proto.kv.ScannedRange;
 import io.flaredb.rpc.time.TimeSource;
-import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.transaction.CommitPlan;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -176,22 +172,6 @@ public final class KvRequestValidator {
                     throw new IllegalArgumentException(
                             "the expiry is empty; set ttl_ms, ttl_ms_if_created, lease_id or none, or omit it");
         };
-    }
-
-    public static KeyReservations.Request reservation(
-            Reservation reservation, RegionContext context) {
-        if (reservation.getUpdateId() == 0) {
-            throw new IllegalArgumentException(
-                    "update ID of the reservation is 0; choose a random ID for each update");
-        }
-        if (context.getStaleRead()) {
-            throw new IllegalArgumentException(
-                    "a stale read cannot reserve a key; send the request to the leader");
-        }
-        return new KeyReservations.Request(
-                reservation.getUpdateId(),
-                Duration.ofMillis(Integer.toUnsignedLong(reservation.getDurationMs())),
-                reservation.getExclusive());
     }
 
     /** Converts a range. An empty bound leaves that side unbounded. */

@@ -1,7 +1,6 @@
 package io.flaredb.server.readsnapshot;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.server.apply.SnapshotPins;
@@ -38,11 +37,10 @@ public record ReadSource(StorageEngine engine) {
     /** Throws {@link IllegalArgumentException} if a request names a snapshot but cannot use one. */
     public static <Q> void validate(KvMethod<Q, ?> method, Q request) {
         if (method.context(request).getSnapshotTimestamp() != 0
-                && (!SNAPSHOT_READS.contains(method)
-                        || (request instanceof CasGetRequest get && get.hasReservation()))) {
+                && !SNAPSHOT_READS.contains(method)) {
             throw new IllegalArgumentException(
                     method
-                            + " has a snapshot_timestamp; only gets without a reservation, batch gets, scans and counts allow one");
+                            + " has a snapshot_timestamp; only gets, batch gets, scans and counts allow one");
         }
     }
 

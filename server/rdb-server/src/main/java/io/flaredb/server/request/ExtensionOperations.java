@@ -149,7 +149,8 @@ final class ExtensionOperations {
                         responseOf(query.read().apply(region, progress), scope.firstKey(), region),
                 Footprint.NONE,
                 query.delay(),
-                /* isLongScan= */ false);
+                /* isLongScan= */ false,
+                /* coveredRange= */ null);
     }
 
     private static Function<RegionPeer, @Nullable ExtensionResponse> wrapping(
@@ -191,7 +192,6 @@ final class ExtensionOperations {
                 scope,
                 update.command(),
                 id,
-                0,
                 (result, context) -> {
                     CommandResult.Opaque opaque = ResponseMapper.opaque(result);
                     boolean fits =

@@ -22,7 +22,8 @@ record InFlightRequest<R>(
         long slowLogStartNanos,
         long regionId,
         Runnable countSuccess,
-        UnaryOperator<RegionError> addRoutes) {
+        UnaryOperator<RegionError> addRoutes)
+        implements ReadRequest<R> {
 
     InFlightRequest<R> withContext(RequestContext value) {
         return new InFlightRequest<>(
@@ -55,7 +56,8 @@ record InFlightRequest<R>(
                 error -> router.withCurrentRegions(error, key));
     }
 
-    void succeed(R response) {
+    @Override
+    public void succeed(R response) {
         metrics.recordSuccess(method, startNanos);
         countSuccess.run();
         logIfSlow(null);
@@ -63,7 +65,8 @@ record InFlightRequest<R>(
     }
 
     /** Completes the request with the region error or failure that an exception represents. */
-    void fail(Throwable exception) {
+    @Override
+    public void fail(Throwable exception) {
         RegionError error = RequestFailure.regionErrorOf(exception);
         if (error == null) {
             fail(RequestFailure.of(exception));
@@ -74,7 +77,8 @@ record InFlightRequest<R>(
         responder.respond(method.errorResponse(addRoutes.apply(error)));
     }
 
-    void fail(RequestFailure failure) {
+    @Override
+    public void fail(RequestFailure failure) {
         metrics.recordError(method, failure.code(), startNanos);
         logIfSlow(failure.code());
         responder.fail(failure);

@@ -13,7 +13,6 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.AdmissionControl;
-import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.lease.LeaseMonitor;
@@ -67,7 +66,7 @@ public final class KvHandler {
     private final ReadHandler quorumReads;
     private final WriteHandler writes;
     private final SessionOwners owners = new SessionOwners();
-    private final ReservationHandler reservations;
+    private final ReservingReadHandler reservingReads;
     private final KvAuthorizer authorizer;
     private final SlowRequestLog slowLog;
     private final RegionRouter router;
@@ -108,18 +107,12 @@ public final class KvHandler {
                         Consistency.READ_INDEX,
                         transactions.lockWaits(),
                         onCorruption);
-        this.reservations =
-                new ReservationHandler(
-                        new KeyReservations(environment.clock(), environment.meterRegistry()),
-                        router,
-                        writeAdmission,
-                        reads,
-                        transactions.lockWaits());
+        this.reservingReads =
+                new ReservingReadHandler(router, writeAdmission, reads, transactions.lockWaits());
         this.writes =
                 new WriteHandler(
                         router,
                         writeAdmission,
-                        reservations,
                         leases,
                         transactions.lockWaits(),
                         readConsistency,
@@ -237,16 +230,13 @@ public final class KvHandler {
                     when target.getPriority().getTimestamp() != 0
                             && read.footprint() != Footprint.NONE
                             && !ReadHandler.allowsAnyReplica(target) ->
-                    reservations.readWithPriority(
+                    reservingReads.read(
                             target,
                             read,
                             authorizer.mayWrite(inFlight.context().caller(), read.scope()),
                             inFlight);
             case KvOperation.Read<R> read ->
                     readsFor(inFlight.method()).read(target, read, inFlight);
-            case KvOperation.Reserve<R> reserve ->
-                    reservations.reserve(
-                            target, reserve, owners.of(inFlight.context().caller()), inFlight);
             case KvOperation.Write<R> write ->
                     writes.write(target, write, owners.of(inFlight.context().caller()), inFlight);
             case KvOperation.Transact<R> transact ->

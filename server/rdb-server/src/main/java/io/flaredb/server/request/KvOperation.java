@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
@@ -8,7 +9,6 @@ import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
-import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadProgress;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.RegionWriter;
@@ -33,13 +33,8 @@ sealed interface KvOperation<R> {
     default KvOperation<R> withId(RequestId id) {
         return switch (this) {
             case Write<R> write ->
-                    new Write<>(
-                            permission(),
-                            scope(),
-                            write.command(),
-                            id,
-                            write.updateId(),
-                            write.response());
+                    new Write<>(permission(), scope(), write.command(), id, write.response());
+
             case Transact<R> transact -> new Transact<>(transact.scope(), id, transact.run());
             default -> throw new IllegalStateException("only a write has a request ID");
         };
@@ -56,6 +51,8 @@ sealed interface KvOperation<R> {
      * @param footprint the CAS keys whose intents the read must wait for
      * @param delay postpones the read after ReadIndex; null for no delay
      * @param isLongScan whether the read may visit many keys without reporting its progress
+     * @param coveredRange returns the part of the footprint's range on which a response depends;
+     *     null if the footprint has no range
      */
     record Read<R>(
             KeyScope scope,
@@ -64,7 +61,8 @@ sealed interface KvOperation<R> {
             BiFunction<RegionPeer, ReadProgress, R> read,
             Footprint footprint,
             @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
-            boolean isLongScan)
+            boolean isLongScan,
+            @Nullable Function<R, KeyRange> coveredRange)
             implements KvOperation<R> {
         /** Covers the scans of a lock's queue. */
         private static final int MAX_SHORT_SCAN_KEYS = 256;
@@ -82,7 +80,8 @@ sealed interface KvOperation<R> {
                     (region, unused) -> read.apply(region),
                     footprint,
                     null,
-                    false);
+                    false,
+                    null);
         }
 
         Read(
@@ -102,7 +101,13 @@ sealed interface KvOperation<R> {
                     read,
                     footprint,
                     delay,
-                    maxKeys > MAX_SHORT_SCAN_KEYS);
+                    maxKeys > MAX_SHORT_SCAN_KEYS,
+                    coveredRange);
+        }
+
+        Read<R> covering(Function<R, KeyRange> range) {
+            return new Read<>(
+                    scope, retainedBytes, fromMemory, read, footprint, delay, isLongScan, range);
         }
 
         @Override
@@ -115,36 +120,16 @@ sealed interface KvOperation<R> {
      * Replicates and applies a command.
      *
      * @param id the ID that makes the write idempotent; empty if the request has none
-     * @param updateId identifies the update that a compare-and-swap belongs to; otherwise 0
      */
     record Write<R>(
             KeyAccess permission,
             KeyScope scope,
             Command command,
             RequestId id,
-            long updateId,
             ResponseFactory<R> response)
             implements KvOperation<R> {
         Write(KeyAccess permission, Command command, RequestId id, ResponseFactory<R> response) {
-            this(permission, KeyScope.of(command), command, id, 0, response);
-        }
-    }
-
-    /**
-     * Reserves a key for an update and then reads it. A duration of zero releases the reservation.
-     *
-     * @param notGranted the response if the key is not read
-     */
-    record Reserve<R>(Bytes key, KeyReservations.Request reservation, Read<R> read, R notGranted)
-            implements KvOperation<R> {
-        @Override
-        public KeyAccess permission() {
-            return KeyAccess.READ_WRITE;
-        }
-
-        @Override
-        public KeyScope scope() {
-            return read.scope();
+            this(permission, KeyScope.of(command), command, id, response);
         }
     }
 

@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
@@ -237,14 +238,12 @@ final class KvOperations {
         boolean wantValue = request.getWantCurrentValue();
         return new Write<>(
                 KeyAccess.READ_WRITE,
-                KeyScope.of(key),
                 new Command.CompareAndSwap(
                         key,
                         request.getExpectedVersion(),
                         value,
                         KvRequestValidator.expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
-                request.getUpdateId(),
                 (result, context) ->
                         ResponseMapper.compareAndSwap(
                                 result, wantValue, context.hasResponseCapacity()));
@@ -331,22 +330,11 @@ final class KvOperations {
     }
 
     private KvOperation<CasGetResponse> casGetVersion(CasGetRequest request) {
-        if (request.hasReservation()) {
-            throw new IllegalArgumentException("CasGetVersion allows no reservation; use CasGet");
-        }
         return casRead(request, response -> response.toBuilder().clearValue().build());
     }
 
     private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
-        Read<CasGetResponse> read = casRead(request, UnaryOperator.identity());
-        if (!request.hasReservation()) {
-            return read;
-        }
-        return new KvOperation.Reserve<>(
-                KvRequestValidator.key(request.getKey()),
-                KvRequestValidator.reservation(request.getReservation(), request.getContext()),
-                read,
-                CasGetResponse.newBuilder().setNotGranted(true).build());
+        return casRead(request, UnaryOperator.identity());
     }
 
     private KvOperation<CasScanResponse> casScan(CasScanRequest request) {
@@ -371,7 +359,28 @@ final class KvOperations {
                                                                 keysOnly)),
                                                 time)),
                         Footprint.reading(range))
-                .scanning(limit);
+                .scanning(limit)
+                .covering(page -> coveredRange(range, limit, reverse, page));
+    }
+
+    /**
+     * A scan that has reached its limit depends on nothing beyond its last key. Any other page,
+     * including one of the maximum size, may be followed by the next, and must leave no gap.
+     */
+    private static KeyRange coveredRange(
+            KeyRange range, int limit, boolean reverse, CasScanResponse page) {
+        Bytes bound;
+        if (page.getEntriesCount() == limit && limit < SizeLimits.MAX_BATCH_ENTRIES) {
+            Bytes last = Bytes.wrap(page.getEntries(limit - 1).getKey().toByteArray());
+            bound = reverse ? last : last.next();
+        } else if (page.hasResumeKey()) {
+            bound = Bytes.wrap(page.getResumeKey().toByteArray());
+        } else {
+            return range;
+        }
+        return reverse
+                ? new KeyRange(bound, range.endExclusive())
+                : new KeyRange(range.startInclusive(), bound);
     }
 
     private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {
@@ -414,7 +423,8 @@ final class KvOperations {
                                         ResponseMapper.count(
                                                 counter.apply(data, range.intersect(bounds)))),
                         footprint.apply(range))
-                .scanning(COUNT_PAGE_KEYS);
+                .scanning(COUNT_PAGE_KEYS)
+                .covering(unused -> range);
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {

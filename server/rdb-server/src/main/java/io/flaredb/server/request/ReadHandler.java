@@ -112,13 +112,12 @@ final class ReadHandler {
         this.onCorruption = onCorruption;
     }
 
-    <R> void read(RegionContext target, Read<R> read, InFlightRequest<R> request) {
+    <R> void read(RegionContext target, Read<R> read, ReadRequest<R> request) {
         read(target, read, request, request.context().mayBlockCallingThread());
     }
 
     /** Executes a read that may block the calling thread only if {@code mayBlock} is true. */
-    <R> void read(
-            RegionContext target, Read<R> read, InFlightRequest<R> request, boolean mayBlock) {
+    <R> void read(RegionContext target, Read<R> read, ReadRequest<R> request, boolean mayBlock) {
         CheckedRead<R> checked;
         CompletableFuture<?> readIndex;
         try {
@@ -162,7 +161,7 @@ final class ReadHandler {
 
     /** An intent may belong to a transaction that has already committed in another region. */
     private <R> void awaitIntents(
-            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
+            CheckedRead<R> checked, ReadRequest<R> request, boolean mayBlock) {
         if (checked.footprint() == Footprint.NONE
                 || checked.needsGuard()
                 || !checked.transactions().blocks(checked.footprint())) {
@@ -182,7 +181,7 @@ final class ReadHandler {
     }
 
     /** Repeats a read of several keys that has met an intent, ahead of new transactions. */
-    private <R> void retryAfterIntents(CheckedRead<R> checked, InFlightRequest<R> request) {
+    private <R> void retryAfterIntents(CheckedRead<R> checked, ReadRequest<R> request) {
         lockWaits
                 .read(
                         checked.transactions(),
@@ -201,8 +200,7 @@ final class ReadHandler {
                 });
     }
 
-    private <R> void dispatch(
-            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
+    private <R> void dispatch(CheckedRead<R> checked, ReadRequest<R> request, boolean mayBlock) {
         Function<RegionPeer, @Nullable R> fromMemory = checked.read().fromMemory();
         Executor eventLoop = request.context().memoryReadExecutor();
         if (fromMemory == null || eventLoop == null) {
@@ -229,8 +227,7 @@ final class ReadHandler {
     }
 
     /** Runs a read that may block, on this thread if that is allowed and otherwise on the pool. */
-    private <R> void schedule(
-            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
+    private <R> void schedule(CheckedRead<R> checked, ReadRequest<R> request, boolean mayBlock) {
         if (mayBlock) {
             run(checked, request, ReadProgress.IGNORED);
             return;
@@ -248,8 +245,7 @@ final class ReadHandler {
         }
     }
 
-    private <R> void run(
-            CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
+    private <R> void run(CheckedRead<R> checked, ReadRequest<R> request, ReadProgress progress) {
         try {
             respond(checked, request, progress);
         } catch (BlockedException ignored) {
@@ -259,7 +255,7 @@ final class ReadHandler {
 
     /** Completes the request, unless an intent blocks it or the pool postpones it. */
     private <R> void respond(
-            CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
+            CheckedRead<R> checked, ReadRequest<R> request, ReadProgress progress) {
         if (request.context().isCancelled()) {
             request.fail(CANCELLED);
             return;
@@ -300,7 +296,7 @@ final class ReadHandler {
         }
     }
 
-    private void fail(InFlightRequest<?> request, Throwable failure) {
+    private void fail(ReadRequest<?> request, Throwable failure) {
         request.fail(failure); // first, because reporting corruption shuts the store down
         if (failure instanceof DataCorruptionException) {
             onCorruption.accept(failure);

@@ -8,8 +8,8 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Maps a caller to the number that owns its sessions and reservations. The number is stored in the
- * Raft log, so the mapping must never change. Thread-safe.
+ * Maps a caller to the number that owns its sessions. The number is stored in the Raft log, so the
+ * mapping must never change. Thread-safe.
  */
 final class SessionOwners {
     private static final int MAX_CACHED_NAMES = 4_096;

@@ -110,7 +110,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
     private KvOperation<TxnPrepareResponse> prepare(TxnPrepareRequest request) {
         Command.Prepare part = decode(request.getCommand());
         var policy =
-                new WaitPolicy(
+                WaitPolicy.ofCommit(
                         request.getParallel()
                                 ? WaitPolicy.HeldLocks.ANY_KEYS
                                 : WaitPolicy.HeldLocks.LOWER_KEYS,

@@ -43,7 +43,6 @@ final class WriteHandler {
     private final TimeSource clock;
     private final RegionRouter router;
     private final WriteAdmission admission;
-    private final ReservationHandler reservations;
     private final LeaseMonitor leases;
     private final LockWaitQueue lockWaits;
     private final Consistency readConsistency;
@@ -51,7 +50,6 @@ final class WriteHandler {
     WriteHandler(
             RegionRouter router,
             WriteAdmission admission,
-            ReservationHandler reservations,
             LeaseMonitor leases,
             LockWaitQueue lockWaits,
             Consistency readConsistency,
@@ -59,7 +57,6 @@ final class WriteHandler {
         this.leases = leases;
         this.lockWaits = lockWaits;
         this.readConsistency = readConsistency;
-        this.reservations = reservations;
         this.clock = clock;
         this.router = router;
         this.admission = admission;
@@ -70,11 +67,21 @@ final class WriteHandler {
             KvOperation.Write<R> write,
             long owner,
             InFlightRequest<R> request) {
+        long reservationId = target.getPriority().getTimestamp();
         execute(
                 target,
                 write.scope(),
                 request,
-                tenure -> submit(tenure, write, reservations.waitPolicyOf(write), owner, request));
+                tenure ->
+                        reservationId == 0
+                                ? submit(tenure, write, WaitPolicy.DEFAULT, owner, request)
+                                : lockWaits.writeReserved(
+                                        tenure.transactions(),
+                                        write.command(),
+                                        reservationId,
+                                        () ->
+                                                checkLeasesAndPropose(
+                                                        tenure, write, owner, request)));
     }
 
     <R> void transact(
@@ -141,9 +148,8 @@ final class WriteHandler {
                                 transact.scope(),
                                 command,
                                 id,
-                                0,
                                 (result, unused) -> result);
-                if (reservations.losesToReservation(tenure, command, policy)) {
+                if (lockWaits.losesToReservation(tenure.transactions(), command, policy)) {
                     return CompletableFuture.completedFuture(Vote.CONFLICT.result());
                 }
                 return submit(tenure, write, policy, owner, request);
@@ -171,7 +177,7 @@ final class WriteHandler {
             InFlightRequest<?> request) {
         Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), tenure.range());
         if (otherLeases.isEmpty()) {
-            return propose(tenure, write, reservations.admit(write, owner), owner, request);
+            return propose(tenure, write, write.command(), owner, request);
         }
         return leases.attach(
                 write.command(),
@@ -180,7 +186,7 @@ final class WriteHandler {
                         propose(
                                 tenure,
                                 write,
-                                rejection == null ? reservations.admit(write, owner) : rejection,
+                                rejection == null ? write.command() : rejection,
                                 owner,
                                 request));
     }
@@ -202,7 +208,7 @@ final class WriteHandler {
             Command command,
             long owner,
             InFlightRequest<?> request) {
-        KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
+        KvOperation.ResponseFactory<R> response = write.response();
         return propose(
                 tenure,
                 write.id().equals(NO_ID)
@@ -213,23 +219,6 @@ final class WriteHandler {
                                 command),
                 applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
                 request);
-    }
-
-    /** Returns the write's response factory, which for an update also ends its reservation. */
-    private <R> KvOperation.ResponseFactory<R> releasingReservation(
-            KvOperation.Write<R> write, long owner) {
-        KvOperation.ResponseFactory<R> response = write.response();
-        long updateId = write.updateId();
-        if (updateId == 0
-                || !(write.command()
-                        instanceof
-                        Command.CompareAndSwap(Bytes key, var unused, var unused2, var unused3))) {
-            return response;
-        }
-        return (result, context) -> {
-            reservations.onApplied(key, owner, updateId);
-            return response.create(result, context);
-        };
     }
 
     <R> void resolve(

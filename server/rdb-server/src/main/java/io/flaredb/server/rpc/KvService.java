@@ -91,8 +91,7 @@ public final class KvService {
     }
 
     static boolean mayWaitForAnotherClient(Object request) {
-        return request instanceof CasGetRequest get
-                && (get.hasReservation() || get.getContext().hasPriority());
+        return request instanceof CasGetRequest get && get.getContext().hasPriority();
     }
 
     private StreamObserver<BatchCommandsRequest> openStream(

@@ -131,7 +131,9 @@ final class CommitAttempt {
     private CompletableFuture<Vote> prepareAnchor(Command.Prepare part, WaitPolicy.HeldLocks held) {
         return Futures.started(() ->
                 preparer.prepare(
-                        tenure, part, writer.with(new WaitPolicy(held, plan.priority()))::write));
+                        tenure,
+                        part,
+                        writer.with(WaitPolicy.ofCommit(held, plan.priority()))::write));
     }
 
     /** Waits for all votes, because an abort must not overtake a prepare. */

@@ -1,12 +1,12 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
-import io.flaredb.kv.transaction.LockSet;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.proto.kv.TransactionPriority;
@@ -26,11 +26,12 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Delays the requests that conflict with the locks or {@link ReadReservations} of a transaction
- * until those are released. A request that waits too long, or does not fit in the memory budget,
- * fails with ServerIsBusy.
+ * Delays the requests that conflict with the locks of a transaction or with {@link
+ * ReadReservations} until those are released. A request that waits too long, or does not fit in the
+ * memory budget, fails with ServerIsBusy.
  *
  * <p>A transaction also waits for conflicting plain requests and earlier transactions in the queue.
  * A steady stream of transactions therefore cannot starve a write or a scan. The queue affects only
@@ -76,7 +77,7 @@ public final class LockWaitQueue {
         this.reservingReads =
                 metrics.counter(
                         "flaredb.transaction.priority.reads",
-                        "Reads of transactions that have gained priority after conflicts");
+                        "Reads of transactions and updates that have gained priority after conflicts");
     }
 
     /**
@@ -114,11 +115,41 @@ public final class LockWaitQueue {
                                 : CompletableFuture.failedFuture(failure));
     }
 
-    /** Returns whether an older transaction expects to write one of a command's keys. */
-    public boolean isReservedExclusively(
-            TransactionTable table, Command command, WaitPolicy policy) {
+    /**
+     * Proposes the write of an update with the rank of its reservation, and ends the reservation
+     * when the write has been applied. Without a reservation of its keys, it is a plain write.
+     */
+    public <R> CompletableFuture<R> writeReserved(
+            TransactionTable table,
+            Command command,
+            long reservationId,
+            Supplier<CompletableFuture<R>> proposal) {
+        RegionWaitQueue queue = queues.get(table);
+        if (queue == null) {
+            return write(table, command, WaitPolicy.DEFAULT, proposal);
+        }
+        Rank rank = queue.rankOfHolder(reservationId, command);
+        return write(
+                        table,
+                        command,
+                        new WaitPolicy(WaitPolicy.HeldLocks.NONE, rank, false),
+                        proposal)
+                .thenApply(result -> {
+                    queue.release(rank);
+                    return result;
+                });
+    }
+
+    /**
+     * Returns whether a transaction without priority writes a key that an update or another
+     * transaction is about to write. It then conflicts at once, and thereby gains priority.
+     */
+    public boolean losesToReservation(TransactionTable table, Command command, WaitPolicy policy) {
         RegionWaitQueue queue = queues.get(table);
         return queue != null
+                && command instanceof Command.Prepare part
+                && !part.reportsVersions()
+                && !policy.hasPriority()
                 && queue.conflictOf(command, policy) == ReadReservations.Conflict.EXCLUSIVE;
     }
 
@@ -169,37 +200,53 @@ public final class LockWaitQueue {
         return table.blocks(footprint) ? read(table, footprint, retainedBytes, () -> done) : done;
     }
 
-    /**
-     * Completes when a transaction has reserved the keys of a read. Earlier writes may still be in
-     * flight.
-     */
-    public CompletableFuture<?> reserve(
-            TransactionTable table,
-            TransactionPriority priority,
-            Footprint footprint,
-            int sizeBytes,
-            boolean mayWrite) {
-        Semaphore memory = mayWrite ? writerReservations : readerReservations;
-        int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
-        if (!memory.tryAcquire(waitingBytes)) {
-            return CompletableFuture.completedFuture(false); // the read proceeds without priority
+    /** Makes the reservations of one read request. */
+    public final class Reserver {
+        private final TransactionTable table;
+        private final TransactionPriority priority;
+        private final Semaphore memory;
+        private final long startNanos = nanoClock.getAsLong();
+
+        private Reserver(TransactionTable table, TransactionPriority priority, Semaphore memory) {
+            this.table = table;
+            this.priority = priority;
+            this.memory = memory;
         }
+
+        /**
+         * Completes when the keys are reserved. Earlier writes may still be in flight. After
+         * reading a range, the caller must call {@link #endScan}.
+         */
+        public CompletableFuture<?> reserve(Footprint footprint, int sizeBytes) {
+            int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
+            if (!memory.tryAcquire(waitingBytes)) {
+                return CompletableFuture.completedFuture(false); // the read reserves nothing
+            }
+            var read = new ReservingRead(priority, footprint, sizeBytes, memory, startNanos);
+            CompletableFuture<Boolean> granted = new CompletableFuture<>();
+            if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(read, granted))) {
+                granted.completeExceptionally(new BlockedException());
+            }
+            return granted.whenComplete((unused, unused2) -> memory.release(waitingBytes));
+        }
+
+        /** Reduces a reserved range to the part that has been read, if any. */
+        public void endScan(KeyRange reserved, @Nullable KeyRange read) {
+            RegionWaitQueue queue = queues.get(table);
+            if (queue != null) {
+                queue.endScan(priority, reserved, read);
+            }
+        }
+    }
+
+    /** Begins a read with priority. Without the write permission, its reservations are shared. */
+    public Reserver newReserver(
+            TransactionTable table, TransactionPriority priority, boolean mayWrite) {
         reservingReads.increment();
-        LockSet keys = new LockSet();
-        keys.add(footprint);
-        var read =
-                new RegionWaitQueue.ReservingRead(
-                        priority,
-                        footprint,
-                        keys,
-                        sizeBytes,
-                        memory,
-                        nanoClock.getAsLong(),
-                        new CompletableFuture<>());
-        if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(read))) {
-            read.granted().completeExceptionally(new BlockedException());
-        }
-        return read.granted().whenComplete((unused, unused2) -> memory.release(waitingBytes));
+        return mayWrite
+                ? new Reserver(table, priority, writerReservations)
+                : new Reserver(
+                        table, priority.toBuilder().clearExclusive().build(), readerReservations);
     }
 
     private <R> CompletableFuture<R> enqueue(
@@ -218,7 +265,7 @@ public final class LockWaitQueue {
             TransactionTable table, LockWaiter<R> waiter, int sizeBytes) {
         finishes.flush(table);
         // The writes that wait for a reservation must not keep its owner from committing.
-        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, waiter.policy.priority() != 0);
+        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, waiter.policy.hasPriority());
         if (reserved == null) {
             return CompletableFuture.failedFuture(new BlockedException());
         }

@@ -69,10 +69,8 @@ final class LockWaiter<R> {
         if (delayedByReservation) {
             delayedUntilNanos = nowNanos;
         }
-        if (nowNanos - startNanos >= ReadReservations.MAX_DURATION.toNanos()) {
-            reservations.revoke(footprint, policy.priority());
-        }
-        ReadReservations.Conflict conflict = reservations.conflictOf(footprint, policy.priority());
+        reservations.revokeOverdue(footprint, policy.rank(), nowNanos - startNanos);
+        ReadReservations.Conflict conflict = reservations.conflictOf(footprint, policy);
         delayedByReservation = conflict != ReadReservations.Conflict.NONE;
         delayedByReader |= conflict == ReadReservations.Conflict.SHARED;
         if (delayedByReservation && policy.held() != WaitPolicy.HeldLocks.NONE) {

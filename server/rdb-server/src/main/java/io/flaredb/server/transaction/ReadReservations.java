@@ -7,9 +7,11 @@ import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
@@ -19,17 +21,19 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The keys and ranges of one region that transactions with priority have read. A reservation ends
- * with its transaction's locks, or expires.
+ * The keys and ranges of one region that transactions and updates with priority have read. A
+ * reservation ends with its transaction's locks or its update's write, or expires.
  *
  * <p>Reservations are advisory and exist only in the leader's memory. Beyond the limits, a read
  * reserves nothing. Thread-safe.
  */
 final class ReadReservations {
-    /** The longest time for which reservations delay a write. */
-    static final Duration MAX_DURATION = Duration.ofSeconds(2);
+    // The longest times for which reservations delay a write. A shared one needs no write
+    // permission.
+    static final Duration MAX_SHARED = Duration.ofSeconds(2);
+    static final Duration MAX_EXCLUSIVE = Duration.ofSeconds(5);
 
-    private static final int MAX_TRANSACTIONS = 256; // per budget
+    private static final int MAX_RESERVATIONS = 256; // per budget
     private static final int READ_OVERHEAD_BYTES = 128;
 
     /** The weakest kind of reservation that a write conflicts with. */
@@ -39,60 +43,87 @@ final class ReadReservations {
         EXCLUSIVE
     }
 
+    private static final class ReservedKeys {
+        final KeyRangeSet read = new KeyRangeSet();
+
+        /** The ranges of the scans in flight, which may end before they have read all of it. */
+        final List<KeyRange> scanning = new ArrayList<>();
+
+        boolean overlaps(List<Bytes> keys, List<KeyRange> ranges) {
+            return keys.stream().anyMatch(this::contains)
+                    || ranges.stream().anyMatch(this::overlaps);
+        }
+
+        private boolean contains(Bytes key) {
+            return read.contains(key) || scanning.stream().anyMatch(each -> each.contains(key));
+        }
+
+        private boolean overlaps(KeyRange range) {
+            return read.overlaps(range)
+                    || scanning.stream().anyMatch(each -> !each.intersect(range).isEmpty());
+        }
+
+        boolean isWrittenBy(Footprint write) {
+            return overlaps(write.writtenKeys(), write.writesRanges() ? write.ranges() : List.of());
+        }
+    }
+
     private static final class Reservation {
-        final KeyRangeSet shared = new KeyRangeSet();
-        final KeyRangeSet exclusive = new KeyRangeSet();
+        final ReservedKeys shared = new ReservedKeys();
+        final ReservedKeys exclusive = new ReservedKeys();
+        final long id;
         final Semaphore budget;
+        Duration maxDuration = MAX_SHARED;
         int sizeBytes;
         long expiresAtNanos;
         @Nullable UUID preparedAs;
 
-        Reservation(Semaphore budget) {
+        Reservation(long id, Semaphore budget) {
+            this.id = id;
             this.budget = budget;
         }
 
         boolean conflictsWith(Footprint write) {
-            return isWritten(shared, write) || isWritten(exclusive, write);
+            return shared.isWrittenBy(write) || exclusive.isWrittenBy(write);
+        }
+
+        ReservedKeys keysOf(TransactionPriority priority) {
+            return priority.getExclusive() ? exclusive : shared;
+        }
+
+        boolean tryGrow(int bytes) {
+            boolean fits = budget.tryAcquire(bytes + READ_OVERHEAD_BYTES);
+            sizeBytes += fits ? bytes + READ_OVERHEAD_BYTES : 0;
+            return fits;
         }
     }
 
-    private static boolean isWritten(KeyRangeSet reserved, Footprint write) {
-        return overlaps(
-                reserved, write.writtenKeys(), write.writesRanges() ? write.ranges() : List.of());
-    }
-
-    private static boolean overlaps(KeyRangeSet reserved, List<Bytes> keys, List<KeyRange> ranges) {
-        return keys.stream().anyMatch(reserved::contains)
-                || ranges.stream().anyMatch(reserved::overlaps);
-    }
-
-    private final NavigableMap<Long, Reservation> byPriority = new TreeMap<>();
+    private final NavigableMap<Rank, Reservation> byRank = new TreeMap<>();
 
     synchronized boolean isEmpty() {
-        return byPriority.isEmpty();
+        return byRank.isEmpty();
     }
 
-    /** Adds a read to a transaction's reservation, and restarts its duration. */
-    synchronized void add(
-            TransactionPriority priority,
-            Footprint read,
-            int readBytes,
-            Semaphore budget,
-            long nowNanos) {
-        if (!byPriority.containsKey(priority.getTimestamp())
-                && byPriority.values().stream().filter(each -> each.budget == budget).count()
-                        >= MAX_TRANSACTIONS) {
+    /** Adds a read to its owner's reservation, and restarts the duration. */
+    synchronized void add(Rank rank, ReservingRead read, long nowNanos) {
+        if (!byRank.containsKey(rank)
+                && byRank.values().stream().filter(each -> each.budget == read.budget()).count()
+                        >= MAX_RESERVATIONS) {
             return;
         }
+        TransactionPriority priority = read.priority();
         Reservation reservation =
-                byPriority.computeIfAbsent(
-                        priority.getTimestamp(), unused -> new Reservation(budget));
-        int sizeBytes = readBytes + READ_OVERHEAD_BYTES;
-        if (reservation.budget.tryAcquire(sizeBytes)) {
-            reservation.sizeBytes += sizeBytes;
-            KeyRangeSet keys = priority.getExclusive() ? reservation.exclusive : reservation.shared;
-            read.readKeys().forEach(key -> keys.add(new KeyRange(key, key.next())));
-            read.ranges().forEach(keys::add);
+                byRank.computeIfAbsent(
+                        rank, unused -> new Reservation(priority.getTimestamp(), read.budget()));
+        if (reservation.tryGrow(read.sizeBytes())) {
+            ReservedKeys keys = reservation.keysOf(priority);
+            read.footprint()
+                    .readKeys()
+                    .forEach(key -> keys.read.add(new KeyRange(key, key.next())));
+            keys.scanning.addAll(read.footprint().ranges());
+        }
+        if (priority.getExclusive()) {
+            reservation.maxDuration = MAX_EXCLUSIVE;
         }
         reservation.preparedAs = null;
         reservation.expiresAtNanos =
@@ -100,58 +131,95 @@ final class ReadReservations {
                         + TimeUnit.MILLISECONDS.toNanos(
                                 Math.min(
                                         Integer.toUnsignedLong(priority.getDurationMs()),
-                                        MAX_DURATION.toMillis()));
+                                        reservation.maxDuration.toMillis()));
+    }
+
+    /** Reduces the range that a scan has reserved to the part that it has read, if any. */
+    synchronized void endScan(
+            TransactionPriority priority, KeyRange reserved, @Nullable KeyRange read) {
+        Reservation reservation = byRank.get(rankOf(priority.getTimestamp()));
+        if (reservation != null
+                && reservation.keysOf(priority).scanning.remove(reserved)
+                && read != null
+                && reservation.tryGrow(read.startInclusive().size() + read.endExclusive().size())) {
+            reservation.keysOf(priority).read.add(read);
+        }
+    }
+
+    /** Returns the rank of the reservation with an ID, or {@link Rank#NONE} if there is none. */
+    synchronized Rank rankOf(long id) {
+        return byRank.entrySet().stream()
+                .filter(each -> each.getValue().id == id)
+                .map(Map.Entry::getKey)
+                .findFirst()
+                .orElse(Rank.NONE);
+    }
+
+    /** Returns the ranks of the reservations that a write conflicts with. */
+    synchronized List<Rank> ranksAgainst(Footprint write) {
+        return byRank.keySet().stream().filter(rank -> isReservedBy(rank, write)).toList();
     }
 
     /** Ties a reservation to the locks of a prepare, which may have failed. */
-    synchronized void onPrepared(long priority, UUID id) {
-        Reservation reservation = byPriority.get(priority);
+    synchronized void onPrepared(Rank rank, UUID id) {
+        Reservation reservation = byRank.get(rank);
         if (reservation != null) {
             reservation.preparedAs = id;
         }
     }
 
-    synchronized Conflict conflictOf(Footprint write, long priority) {
+    synchronized void release(Rank rank) {
+        remove(byRank.subMap(rank, true, rank, true).values(), unused -> true);
+    }
+
+    synchronized Conflict conflictOf(Footprint write, WaitPolicy policy) {
         Conflict conflict = Conflict.NONE;
-        for (Reservation each : olderThan(priority)) {
-            if (isWritten(each.shared, write)) {
+        for (Reservation each : olderThan(policy.rank())) {
+            if (!policy.ignoresShared() && each.shared.isWrittenBy(write)) {
                 return Conflict.SHARED;
             }
-            if (isWritten(each.exclusive, write)) {
+            if (each.exclusive.isWrittenBy(write)) {
                 conflict = Conflict.EXCLUSIVE;
             }
         }
         return conflict;
     }
 
-    /** Returns whether an older transaction expects to write what a read would return. */
-    synchronized boolean excludes(Footprint read, long priority) {
-        return olderThan(priority).stream()
-                .anyMatch(each -> overlaps(each.exclusive, read.readKeys(), read.ranges()));
+    /** Returns whether an older reservation expects to write what a read would return. */
+    synchronized boolean excludes(Footprint read, Rank rank) {
+        return olderThan(rank).stream()
+                .anyMatch(each -> each.exclusive.overlaps(read.readKeys(), read.ranges()));
     }
 
-    /** Returns whether the reservation of one transaction conflicts with a write. */
-    synchronized boolean isReservedBy(long priority, Footprint write) {
-        Reservation reservation = byPriority.get(priority);
+    /** Returns whether one reservation conflicts with a write. */
+    synchronized boolean isReservedBy(Rank rank, Footprint write) {
+        Reservation reservation = byRank.get(rank);
         return reservation != null && reservation.conflictsWith(write);
     }
 
-    private Collection<Reservation> olderThan(long priority) {
-        return (priority == 0 ? byPriority : byPriority.headMap(priority)).values();
+    private Collection<Reservation> olderThan(Rank rank) {
+        return byRank.headMap(rank).values();
     }
 
     synchronized void removeEnded(TransactionTable table, long nowNanos) {
         remove(
-                byPriority.values(),
+                byRank.values(),
                 each ->
                         each.expiresAtNanos - nowNanos <= 0
                                 || (each.preparedAs != null
                                         && table.part(each.preparedAs) == null));
     }
 
-    /** Ends the reservations that delay a write. */
-    synchronized void revoke(Footprint write, long priority) {
-        remove(olderThan(priority), each -> each.conflictsWith(write));
+    /** Ends the reservations that have delayed a write for as long as they may. */
+    synchronized void revokeOverdue(Footprint write, Rank rank, long waitedNanos) {
+        if (waitedNanos >= MAX_SHARED.toNanos()) {
+            boolean endsExclusive = waitedNanos >= MAX_EXCLUSIVE.toNanos();
+            remove(
+                    olderThan(rank),
+                    each ->
+                            each.shared.isWrittenBy(write)
+                                    || (endsExclusive && each.exclusive.isWrittenBy(write)));
+        }
     }
 
     private void remove(Collection<Reservation> candidates, Predicate<Reservation> hasEnded) {

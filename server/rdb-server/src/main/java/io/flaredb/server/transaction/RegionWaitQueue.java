@@ -1,5 +1,6 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
@@ -10,17 +11,18 @@ import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The part of the {@link LockWaitQueue} that belongs to one region. Confined to its thread unless
@@ -28,33 +30,14 @@ import java.util.function.LongSupplier;
  */
 final class RegionWaitQueue {
     private static final Duration CHECK_INTERVAL = Duration.ofMillis(10);
-    private static final int MAX_READ_WAIT_MILLIS = 10_000;
 
     /**
      * A read that waits to reserve its keys.
      *
      * @param keys the footprint, indexed
      */
-    record ReservingRead(
-            TransactionPriority priority,
-            Footprint footprint,
-            LockSet keys,
-            int sizeBytes,
-            Semaphore budget,
-            long startNanos,
-            CompletableFuture<Boolean> granted) {
-        long maxWaitNanos() {
-            int millis = priority.getMaxWaitMs();
-            return TimeUnit.MILLISECONDS.toNanos(
-                    millis <= 0 ? MAX_READ_WAIT_MILLIS : Math.min(millis, MAX_READ_WAIT_MILLIS));
-        }
-
-        long runStartNanos() {
-            return startNanos
-                    - TimeUnit.MILLISECONDS.toNanos(
-                            Integer.toUnsignedLong(priority.getElapsedMs()));
-        }
-    }
+    private record WaitingRead(
+            ReservingRead read, Rank rank, LockSet keys, CompletableFuture<Boolean> granted) {}
 
     private final TransactionTable table;
     private final ReadReservations reservations;
@@ -63,9 +46,10 @@ final class RegionWaitQueue {
     private final Duration maxWait;
     private final Consumer<RegionWaitQueue> onIdle;
     private final List<LockWaiter<?>> waiters = new ArrayList<>(); // in arrival order
-    private final List<ReservingRead> reads = new ArrayList<>();
+    private final List<WaitingRead> reads = new ArrayList<>();
     private final AtomicBoolean wakeScheduled = new AtomicBoolean();
     private boolean timerScheduled;
+    private long lastArrival;
 
     /** Whether a new transaction may have to wait for one of the waiters. */
     private volatile boolean isContended = true;
@@ -89,7 +73,7 @@ final class RegionWaitQueue {
      * Returns whether a command must join this queue even if its keys are not locked. Any thread.
      */
     boolean delays(Command command, WaitPolicy policy) {
-        return (command instanceof Command.Prepare && (isContended || policy.priority() != 0))
+        return (command instanceof Command.Prepare && (isContended || policy.hasPriority()))
                 || conflictOf(command, policy) != ReadReservations.Conflict.NONE;
     }
 
@@ -97,7 +81,25 @@ final class RegionWaitQueue {
     ReadReservations.Conflict conflictOf(Command command, WaitPolicy policy) {
         return reservations.isEmpty()
                 ? ReadReservations.Conflict.NONE
-                : reservations.conflictOf(Footprint.of(command), policy.priority());
+                : reservations.conflictOf(Footprint.of(command), policy);
+    }
+
+    /** Any thread. */
+    Rank rankOfHolder(long id, Command write) {
+        Rank rank = reservations.rankOf(id);
+        return reservations.isReservedBy(rank, Footprint.of(write)) ? rank : Rank.NONE;
+    }
+
+    /** Any thread. */
+    void release(Rank rank) {
+        reservations.release(rank);
+        wake();
+    }
+
+    /** Any thread. */
+    void endScan(TransactionPriority priority, KeyRange reserved, @Nullable KeyRange read) {
+        reservations.endScan(priority, reserved, read);
+        wake();
     }
 
     void add(LockWaiter<?> waiter) {
@@ -105,9 +107,43 @@ final class RegionWaitQueue {
         requestPass();
     }
 
-    void add(ReservingRead read) {
-        reads.add(read);
+    void add(ReservingRead read, CompletableFuture<Boolean> granted) {
+        LockSet keys = new LockSet();
+        keys.add(read.footprint());
+        reads.add(new WaitingRead(read, rankOf(read), keys, granted));
         requestPass();
+    }
+
+    /** A retried or hedged read keeps the rank of its first request. */
+    private Rank rankOf(ReservingRead read) {
+        long id = read.priority().getTimestamp();
+        if (!read.priority().getByArrival()) {
+            return new Rank(id, 0);
+        }
+        Rank known =
+                reads.stream()
+                        .filter(each -> each.read().priority().getTimestamp() == id)
+                        .map(WaitingRead::rank)
+                        .findFirst()
+                        .orElseGet(() -> reservations.rankOf(id));
+        return known.equals(Rank.NONE)
+                ? new Rank(youngestContender(read.footprint()).timestamp(), ++lastArrival)
+                : known;
+    }
+
+    private Rank youngestContender(Footprint read) {
+        Footprint write = new Footprint(List.of(), read.readKeys(), read.ranges(), true);
+        LockSet written = new LockSet();
+        written.add(write);
+        List<Rank> ranks = new ArrayList<>(reservations.ranksAgainst(write));
+        reads.stream()
+                .filter(each -> each.keys().conflictsWith(write))
+                .forEach(each -> ranks.add(each.rank()));
+        waiters.stream()
+                .filter(each -> each.policy.hasPriority() && written.conflictsWith(each.footprint))
+                .forEach(each -> ranks.add(each.policy.rank()));
+        ranks.add(new Rank(0, 0));
+        return Collections.max(ranks);
     }
 
     private void requestPass() {
@@ -141,7 +177,7 @@ final class RegionWaitQueue {
         reservations.removeEnded(table, nowNanos);
         waiters.forEach(waiter -> waiter.checkReservations(reservations, nowNanos));
         startUnblocked(nowNanos);
-        reads.sort(Comparator.comparingLong(read -> read.priority().getTimestamp()));
+        reads.sort(Comparator.comparing(WaitingRead::rank));
         reads.forEach(read -> advance(read, nowNanos));
         reads.removeIf(read -> read.granted().isDone());
         waiters.removeIf(waiter ->
@@ -211,7 +247,7 @@ final class RegionWaitQueue {
                     .whenComplete((response, failure) -> {
                         if (failure == null) {
                             if (waiter.command instanceof Command.Prepare part) {
-                                reservations.onPrepared(waiter.policy.priority(), part.id());
+                                reservations.onPrepared(waiter.policy.rank(), part.id());
                             }
                             waiter.result.complete(response);
                         } else if (!(Futures.unwrap(failure) instanceof BlockedException)
@@ -233,23 +269,24 @@ final class RegionWaitQueue {
         requestPass();
     }
 
-    private void advance(ReservingRead read, long nowNanos) {
+    private void advance(WaitingRead waiting, long nowNanos) {
+        ReservingRead read = waiting.read();
         if (thread.isShutdown() || nowNanos - read.startNanos() > read.maxWaitNanos()) {
-            read.granted()
+            waiting.granted()
                     .completeExceptionally(
                             RegionErrors.serverIsBusy(
                                     Duration.ZERO,
-                                    "older transactions are waiting for the same keys"));
-        } else if (!reservations.excludes(read.footprint(), read.priority().getTimestamp())
-                && waiters.stream().noneMatch(write -> precedes(write, read, nowNanos))) {
-            reservations.add(
-                    read.priority(), read.footprint(), read.sizeBytes(), read.budget(), nowNanos);
-            read.granted().complete(true);
+                                    "older transactions or updates are waiting for the same keys"));
+        } else if (!reservations.excludes(read.footprint(), waiting.rank())
+                && waiters.stream().noneMatch(write -> precedes(write, waiting, nowNanos))) {
+            reservations.add(waiting.rank(), read, nowNanos);
+            waiting.granted().complete(true);
         }
     }
 
     /** A run waits only for the writes that are older than itself, so such waits form no cycle. */
-    private boolean precedes(LockWaiter<?> write, ReservingRead read, long nowNanos) {
+    private boolean precedes(LockWaiter<?> write, WaitingRead waiting, long nowNanos) {
+        ReservingRead read = waiting.read();
         boolean isShared = !read.priority().getExclusive();
         boolean isEarlier =
                 write.delayedByReservation
@@ -259,7 +296,7 @@ final class RegionWaitQueue {
                                 && write.isCoolingDown(nowNanos)
                                 && write.startNanos - read.startNanos() < 0;
         return isEarlier
-                && read.keys().conflictsWith(write.footprint)
-                && !reservations.isReservedBy(read.priority().getTimestamp(), write.footprint);
+                && waiting.keys().conflictsWith(write.footprint)
+                && !reservations.isReservedBy(waiting.rank(), write.footprint);
     }
 }

@@ -243,13 +243,13 @@ public final class TransactionCoordinator implements AutoCloseable {
      */
     private CompletableFuture<Long> priorityAfterBackoff(CommitPlan plan, long startNanos) {
         long waitedNanos = loop.scheduler().nanoTime() - startNanos;
-        long first = WaitPolicy.FIRST.priority();
-        if (waitedNanos >= ReadReservations.MAX_DURATION.toNanos()) {
-            return CompletableFuture.completedFuture(first);
+        if (waitedNanos >= ReadReservations.MAX_EXCLUSIVE.toNanos()) {
+            return CompletableFuture.completedFuture(WaitPolicy.FIRST);
         }
+        boolean ignoresShared = waitedNanos >= ReadReservations.MAX_SHARED.toNanos();
         CompletableFuture<Long> priority =
                 plan.priority() == 0
-                        ? cluster.timestamp().exceptionally(unused -> first)
+                        ? cluster.timestamp().exceptionally(unused -> WaitPolicy.FIRST)
                         : CompletableFuture.completedFuture(plan.priority());
         Executor later =
                 task ->
@@ -257,7 +257,7 @@ public final class TransactionCoordinator implements AutoCloseable {
                                 task,
                                 RESERVED_BACKOFF.toNanos() + waitedNanos / 4,
                                 TimeUnit.NANOSECONDS);
-        return priority.thenApplyAsync(value -> value, later)
+        return priority.thenApplyAsync(value -> ignoresShared ? -Math.abs(value) : value, later)
                 .exceptionally(closed -> {
                     throw RegionErrors.serverIsBusy();
                 });

@@ -34,7 +34,6 @@ import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.proto.kv.Reservation;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.VersionedEntry;
@@ -206,45 +205,6 @@ class KvOperationsTest {
         assertThat(call(KvMethod.CAS_INCREMENT, increment)).isEqualTo(original);
         assertThat(call(KvMethod.RESOLVE_WRITE, resolve).getIncrement()).isEqualTo(original);
         assertThat(call(KvMethod.CAS_PUT, put).getVersion()).isEqualTo(version + 1);
-    }
-
-    @Test
-    void reservationFailsOtherUpdatesButNotTheRetryOfAnAppliedOne() {
-        var key = copyFromUtf8("c");
-        var applied =
-                CompareAndSwapRequest.newBuilder()
-                        .setContext(context)
-                        .setRequestId(id(1))
-                        .setKey(key)
-                        .setExpectedVersion(1)
-                        .setUpdateId(1)
-                        .build();
-        var rival =
-                applied.toBuilder()
-                        .setRequestId(id(2))
-                        .setExpectedVersion(2)
-                        .setUpdateId(2)
-                        .build();
-        var get = CasGetRequest.newBuilder().setContext(context).setKey(key).build();
-        var reservation = Reservation.newBuilder().setUpdateId(3).setDurationMs(5_000);
-        call(KvMethod.COMPARE_AND_SWAP, applied);
-
-        assertThat(
-                        call(KvMethod.CAS_GET, get.toBuilder().setReservation(reservation).build())
-                                .getVersion())
-                .isEqualTo(2);
-
-        assertThat(call(KvMethod.COMPARE_AND_SWAP, applied).getSwapped().getVersion()).isEqualTo(2);
-        assertThat(call(KvMethod.COMPARE_AND_SWAP, rival).hasConflict()).isTrue();
-        assertThat(
-                        call(
-                                        KvMethod.CAS_GET,
-                                        get.toBuilder()
-                                                .setReservation(reservation.setUpdateId(2))
-                                                .build())
-                                .getNotGranted())
-                .isTrue();
-        assertThat(call(KvMethod.CAS_GET, get).getVersion()).isEqualTo(2);
     }
 
     @Test

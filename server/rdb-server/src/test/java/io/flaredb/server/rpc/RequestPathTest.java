@@ -291,15 +291,6 @@ class RequestPathTest {
         assertThat(isAllowed(Transport.STREAM, KvMethod.COMMIT, commit.build())).isFalse();
     }
 
-    @Test
-    void reservationNeedsWritePermission() {
-        var get = requestThatAccessesSecret(KvMethod.CAS_GET).toBuilder();
-        get.getReservationBuilder().setUpdateId(1);
-        grantOnly(SECRET, Permission.PERMISSION_READ);
-
-        assertThat(isAllowed(Transport.STREAM, KvMethod.CAS_GET, get.build())).isFalse();
-    }
-
     /** Builds a valid request. In a batch, the secret key comes after a permitted key. */
     @SuppressWarnings("unchecked") // the builder comes from the prototype of Q
     private <Q> Q requestThatAccessesSecret(KvMethod<Q, ?> method) {
@@ -316,9 +307,6 @@ class RequestPathTest {
                         .build();
         List<ByteString> keys = List.of(KEY, SECRET);
         for (FieldDescriptor field : request.getDescriptorForType().getFields()) {
-            if (field.getName().equals("reservation")) {
-                continue; // it would make the read require write permission
-            }
             Object value =
                     switch (field.getName()) {
                         case "context" -> store.context();

@@ -9,6 +9,7 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
+import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -99,6 +100,22 @@ class LockWaitQueueTest {
         release();
         reader.join();
         assertThat(started).containsExactly("put", "reader");
+    }
+
+    @Test
+    void reservationWithoutWritePermissionIsShared() {
+        LockWaitQueue queue = queue(1 << 20, FOREVER);
+        var update =
+                TransactionPriority.newBuilder()
+                        .setByArrival(true)
+                        .setExclusive(true)
+                        .setDurationMs(5_000)
+                        .setMaxWaitMs(1_500);
+        Footprint key = Footprint.reading(List.of(KEY));
+        queue.newReserver(table, update.setTimestamp(1).build(), false).reserve(key, 1).join();
+
+        assertThat(queue.newReserver(table, update.setTimestamp(2).build(), true).reserve(key, 1))
+                .succeedsWithin(FOREVER);
     }
 
     @Test

@@ -340,6 +340,36 @@ abstract class TransactionContract {
         }
     }
 
+    /** If the put beyond the result had to wait, the reservation of {@code M} would expire. */
+    @Test
+    void scanAfterDeletesReservesNothingBeyondItsResult() {
+        for (boolean reverse : List.of(false, true)) {
+            List<Bytes> keys =
+                    IntStream.range(0, 7).mapToObj(i -> utf8("q" + (reverse ? 9 - i : i))).toList();
+            db.cas().deleteRange(KeyRange.startingWith(utf8("q")));
+            List.of(1, 4).forEach(i -> db.cas().put(keys.get(i), A));
+            List<CompletableFuture<?>> writes = new ArrayList<>();
+            commit(tx -> {
+                tx.get(M);
+                keys.subList(0, 4).forEach(tx::delete);
+                var options = ScanOptions.DEFAULT.withLimit(1).withReverse(reverse);
+                assertThat(tx.scan(KeyRange.startingWith(utf8("q")), options))
+                        .extracting(VersionedEntry::key)
+                        .containsExactly(keys.get(4));
+                if (writes.size() < 8) {
+                    onAnotherThread(() -> {
+                        db.cas().put(keys.get(6), A);
+                        writes.add(db.cas().async().increment(M, 1));
+                        db.raw().put(M, M);
+                    });
+                }
+            });
+
+            assertThat(writes).hasSizeLessThan(8);
+            writes.forEach(CompletableFuture::join);
+        }
+    }
+
     @Test
     void stalledBodyLosesItsReservation() {
         AtomicInteger runs = new AtomicInteger();

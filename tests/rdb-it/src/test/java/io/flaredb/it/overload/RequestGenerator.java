@@ -133,7 +133,7 @@ final class RequestGenerator {
                 addElements(message, field, target, options, depth);
             } else if (field.getJavaType() != FieldDescriptor.JavaType.MESSAGE
                     || field.getContainingOneof() != null
-                    || !List.of("expiry", "reservation").contains(field.getName())
+                    || !field.getName().equals("expiry")
                     || options.nextInt(4) == 0) {
                 message.setField(field, value(field, target, options, depth));
             }

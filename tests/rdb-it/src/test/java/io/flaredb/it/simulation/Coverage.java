@@ -26,6 +26,7 @@ final class Coverage {
                     "transaction COMMITTED",
                     "transaction rerouted",
                     "transaction has priority",
+                    "update reserves its key",
                     "local prepare",
                     "read snapshot checked",
                     "SnapshotCut FAILED",

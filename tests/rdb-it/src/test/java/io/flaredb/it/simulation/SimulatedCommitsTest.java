@@ -9,17 +9,30 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.CasPutResponse;
+import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CasScanResponse;
 import io.flaredb.proto.kv.CommitResponse;
+import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.WriteBarrier;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Scripted commits and reservations. */
 class SimulatedCommitsTest extends SimulatedScenario {
@@ -224,6 +237,234 @@ class SimulatedCommitsTest extends SimulatedScenario {
                         var unused = reserve(key, 1, 1_500, false);
                     }
                     assertThat(commit).isCompleted();
+                });
+    }
+
+    private CompletableFuture<CasScanResponse> reserveScan(
+            long timestamp, int limit, boolean reverse, boolean exclusive) {
+        var request =
+                CasScanRequest.newBuilder()
+                        .setStartKey(ByteString.copyFromUtf8("q"))
+                        .setEndKey(ByteString.copyFromUtf8("r"))
+                        .setLimit(limit)
+                        .setReverse(reverse);
+        request.getContextBuilder()
+                .getPriorityBuilder()
+                .setTimestamp(timestamp)
+                .setDurationMs(2_000)
+                .setExclusive(exclusive);
+        return send(KvMethod.CAS_SCAN, request.build(), "q");
+    }
+
+    private CompletableFuture<CasPutResponse> plainPut(String key) {
+        var request = CasPutRequest.newBuilder().setKey(ByteString.copyFromUtf8(key));
+        return send(KvMethod.CAS_PUT, request.build(), key);
+    }
+
+    /** Starts a put of each key, and returns the keys whose puts have to wait. */
+    private List<String> delayedPuts(String... keys) {
+        Map<String, CompletableFuture<?>> puts = new TreeMap<>();
+        Stream.of(keys).forEach(key -> puts.put(key, plainPut(key)));
+        cluster.world.run(SECOND / 2);
+        return puts.keySet().stream().filter(key -> !puts.get(key).isDone()).toList();
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "1, false, true, q1 q2",
+        "2, false, false, q1 q2 q3 q4",
+        "3, false, true, q1 q2 q3 q4 q5 q6",
+        "4, false, true, q1 q2 q3 q4 q5 q6 q7",
+        "1, true, false, q6 q7",
+        "2, true, true, q4 q5 q6 q7",
+        "4, true, false, q1 q2 q3 q4 q5 q6 q7"
+    })
+    void scanReservesOnlyWhatItHasRead(
+            int limit, boolean reverse, boolean exclusive, String reserved) {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    List.of("q2", "q4", "q6").forEach(this::put);
+                    complete(reserveScan(1, limit, reverse, exclusive));
+                    assertThat(delayedPuts("q1", "q2", "q3", "q4", "q5", "q6", "q7"))
+                            .containsExactly(reserved.split(" "));
+                });
+    }
+
+    @Test
+    void scanThatHasWaitedReservesWhatItFindsInItsTurn() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserve("q0", 1, 1_000, true));
+                    var scan = reserveScan(2, 1, false, true); // the range is still empty
+                    assertThat(delayedPuts("q2")).isEmpty();
+                    assertThat(complete(scan).getEntriesCount()).isOne();
+                    assertThat(delayedPuts("q1", "q3")).containsExactly("q1");
+                });
+    }
+
+    private static RegionContext.Builder contextOfUpdate(long id, int millis) {
+        return RegionContext.newBuilder()
+                .setPriority(
+                        TransactionPriority.newBuilder()
+                                .setTimestamp(id)
+                                .setByArrival(true)
+                                .setExclusive(true)
+                                .setDurationMs(millis));
+    }
+
+    /** Returns when the request has reached the leader. */
+    private CompletableFuture<CasGetResponse> reserveForUpdate(String key, long id, int millis) {
+        var request =
+                CasGetRequest.newBuilder()
+                        .setContext(contextOfUpdate(id, millis))
+                        .setKey(ByteString.copyFromUtf8(key));
+        var response = send(KvMethod.CAS_GET, request.build(), key);
+        cluster.world.run(SECOND / 10);
+        return response;
+    }
+
+    private static CompareAndSwapRequest.Builder swapOfUpdate(String key, long id, long version) {
+        return CompareAndSwapRequest.newBuilder()
+                .setContext(contextOfUpdate(id, 0))
+                .setKey(ByteString.copyFromUtf8(key))
+                .setExpectedVersion(version);
+    }
+
+    private void finishUpdate(String key, long id, CompletableFuture<CasGetResponse> read) {
+        var swap = swapOfUpdate(key, id, complete(read).getVersion()).build();
+        assertThat(complete(send(KvMethod.COMPARE_AND_SWAP, swap, key)).hasSwapped()).isTrue();
+        cluster.world.run(SECOND / 10);
+    }
+
+    @Test
+    void updatesAndTransactionsTakeTheirTurnsInArrivalOrder() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    var first = reserveForUpdate("a", 9, 5_000);
+                    var second = reserveForUpdate("a", 8, 5_000);
+                    var transaction = reserve("a", 1L << 60, 500, true);
+                    cluster.world.run(SECOND / 10);
+                    var last = reserveForUpdate("a", 7, 5_000);
+                    var retryOfSecond = reserveForUpdate("a", 8, 5_000);
+                    assertThat(List.of(second, transaction, last)).noneMatch(Future::isDone);
+
+                    finishUpdate("a", 9, first);
+                    assertThat(List.of(second, retryOfSecond)).allMatch(Future::isDone);
+                    assertThat(List.of(transaction, last)).noneMatch(Future::isDone);
+
+                    finishUpdate("a", 8, second);
+                    assertThat(transaction).isDone();
+                    assertThat(last).isNotDone();
+                    finishUpdate("a", 7, last);
+                });
+    }
+
+    @Test
+    void slowUpdateKeepsItsKeyAgainstPutsAndCommitsAcrossRegions() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "z");
+                    var read = reserveForUpdate("z", 1, 5_000);
+                    var put = plainPut("z");
+                    var batch = CasBatchRequest.newBuilder();
+                    batch.addAllOperations(commitRequest("a", "z").getOperationsList());
+                    var swapped = send(KvMethod.CAS_BATCH, batch.build(), "a");
+                    cluster.world.run(9 * SECOND / 2);
+
+                    finishUpdate("z", 1, read);
+                    complete(put);
+                    complete(swapped);
+                    assertThat(version("z")).isEqualTo(3);
+                });
+    }
+
+    @Test
+    void updateThatRenewsItsReservationCannotStarveAWrite() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserveForUpdate("a", 1, -1));
+                    var put = plainPut("a");
+                    for (int i = 0; i < 55; i++) {
+                        var unused = reserveForUpdate("a", 1, -1);
+                    }
+                    assertThat(put).isCompleted();
+                });
+    }
+
+    @Test
+    void updatesCannotStarveACommitThatHasNotReadTheirKey() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "z");
+                    for (String[] keys : new String[][] {{"z"}, {"a", "z"}}) {
+                        var unused = reserveForUpdate("z", keys.length * 100L, 200);
+                        var request = commitRequest(keys).toBuilder().setPriority(1L << 60);
+                        var commit = send(KvMethod.COMMIT, request.build(), keys[0]);
+                        for (int i = 1; i < 15; i++) {
+                            unused = reserveForUpdate("z", keys.length * 100L + i, 200);
+                        }
+                        assertThat(commit)
+                                .isCompletedWithValueMatching(CommitResponse::hasTimestamp);
+                        cluster.world.run(5 * SECOND);
+                    }
+                });
+    }
+
+    @Test
+    void onlyItsOwnUpdateReleasesAReservation() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserveForUpdate("a", 1, 5_000));
+                    var rival =
+                            send(KvMethod.COMPARE_AND_SWAP, swapOfUpdate("a", 2, 0).build(), "a");
+                    var unused = reserveForUpdate("a", 2, 0);
+                    assertThat(rival).isNotDone();
+
+                    unused = reserveForUpdate("a", 1, 0);
+                    assertThat(rival).isCompleted();
+                });
+    }
+
+    @Test
+    void retryOfAnAppliedUpdateGetsItsResultAlthoughTheKeyIsReserved() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    RegionPeer leader = leaderOf("a");
+                    var swap = swapOfUpdate("a", 1, 0);
+                    swap.getContextBuilder()
+                            .setRegionId(leader.id().value())
+                            .setRegionEpoch(leader.descriptor().getEpoch());
+                    swap.getRequestIdBuilder()
+                            .setClientId(1)
+                            .setSessionStartMs(cluster.world.clock(0).currentTimeMillis())
+                            .setSequence(1);
+                    var handler = cluster.storeOf(leader).node().handler();
+                    complete(reserveForUpdate("a", 1, 5_000));
+                    var first =
+                            complete(
+                                    handler.executeAsNode(KvMethod.COMPARE_AND_SWAP, swap.build()));
+                    var next = reserveForUpdate("a", 2, 5_000);
+
+                    var retry = handler.executeAsNode(KvMethod.COMPARE_AND_SWAP, swap.build());
+                    finishUpdate("a", 2, next);
+
+                    assertThat(first.hasSwapped()).isTrue();
+                    assertThat(complete(retry)).isEqualTo(first);
+                    assertThat(version("a")).isEqualTo(2);
                 });
     }
 

@@ -9,12 +9,14 @@ import io.flaredb.it.history.model.CasRegister.Input;
 import io.flaredb.it.history.model.CasRegister.Output;
 import io.flaredb.it.simulation.cluster.SimulatedClient;
 import io.flaredb.it.simulation.cluster.SimulatedCluster;
+import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -26,10 +28,12 @@ import java.util.function.Function;
  */
 final class SimulatedRegisters extends SimulatedWorkload {
     private final List<Operation<Input, Output>> history = new ArrayList<>();
+    private final double reservingShare;
     private int lastValue;
 
     SimulatedRegisters(SimulatedCluster cluster) {
         super(cluster, "cas");
+        this.reservingShare = world.pick(List.of(0.0, 0.1, 0.5));
     }
 
     @Override
@@ -44,14 +48,30 @@ final class SimulatedRegisters extends SimulatedWorkload {
                     send(client, KvMethod.CAS_PUT, put, key),
                     response -> new Output.Swapped(response.getVersion()));
         }
-        return read(client, key).thenCompose(read -> swap(client, key, read.getVersion(), value));
+        RegionContext context = chooseContext();
+        return read(client, key, context)
+                .thenCompose(read -> swap(client, key, read.getVersion(), value, context));
+    }
+
+    private RegionContext chooseContext() {
+        RegionContext.Builder context = RegionContext.newBuilder();
+        if (world.chance(reservingShare)) {
+            world.reached("update reserves its key");
+            context.getPriorityBuilder()
+                    .setTimestamp(world.random().nextLong() | 1)
+                    .setByArrival(true)
+                    .setExclusive(true)
+                    .setDurationMs(world.random().nextInt(1_000));
+        }
+        return context.build();
     }
 
     private CompletableFuture<CompareAndSwapResponse> swap(
-            SimulatedClient client, String key, long version, String value) {
+            SimulatedClient client, String key, long version, String value, RegionContext context) {
         if (version != 0 && world.chance(0.6)) {
             var delete =
                     CompareAndDeleteRequest.newBuilder()
+                            .setContext(context)
                             .setKey(utf8(key))
                             .setExpectedVersion(version)
                             .build();
@@ -63,6 +83,7 @@ final class SimulatedRegisters extends SimulatedWorkload {
         }
         var swap =
                 CompareAndSwapRequest.newBuilder()
+                        .setContext(context)
                         .setKey(utf8(key))
                         .setExpectedVersion(version)
                         .setValue(utf8(value))
@@ -82,10 +103,16 @@ final class SimulatedRegisters extends SimulatedWorkload {
 
     @Override
     CompletableFuture<CasGetResponse> read(SimulatedClient client, String key) {
+        return read(client, key, RegionContext.getDefaultInstance());
+    }
+
+    private CompletableFuture<CasGetResponse> read(
+            SimulatedClient client, String key, RegionContext context) {
+        var get = CasGetRequest.newBuilder().setContext(context).setKey(utf8(key)).build();
         return record(
                 key,
                 new Input.Get(),
-                get(client, key),
+                send(client, KvMethod.CAS_GET, get, key),
                 response ->
                         response.getVersion() == 0
                                 ? new Output.Absent()

@@ -39,7 +39,6 @@ import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
-import io.flaredb.proto.kv.Reservation;
 import io.flaredb.proto.kv.TransactionPriority;
 import java.util.Collection;
 import java.util.HashMap;
@@ -54,6 +53,7 @@ import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncCasClient implements AsyncCasKv {
@@ -68,7 +68,7 @@ public final class AsyncCasClient implements AsyncCasKv {
     /**
      * Creates the client.
      *
-     * @param leaderKv sends the reservations of updates; its reads are never stale and never block
+     * @param leaderKv sends the reads that reserve keys; they are never stale and never block
      * @param functionExecutor runs the functions of asynchronous updates
      */
     public AsyncCasClient(
@@ -435,17 +435,20 @@ public final class AsyncCasClient implements AsyncCasKv {
         return scanner.scan(range, options);
     }
 
-    /** Returns a client whose reads reserve their keys for a transaction. */
+    /** Returns a client whose reads reserve their keys. */
     public AsyncCasClient with(Supplier<TransactionPriority> priority) {
         return new AsyncCasClient(
-                new ContextSender(
-                        () -> RegionContext.newBuilder().setPriority(priority.get()).build(),
-                        leaderKv),
+                withPriority(leaderKv, priority),
                 leaderKv,
                 runner,
                 retry,
                 updates,
                 functionExecutor);
+    }
+
+    private static KvSender withPriority(KvSender sender, Supplier<TransactionPriority> priority) {
+        return new ContextSender(
+                () -> RegionContext.newBuilder().setPriority(priority.get()).build(), sender);
     }
 
     public RangeScanner<VersionedEntry> scanner() {
@@ -507,14 +510,18 @@ public final class AsyncCasClient implements AsyncCasKv {
 
         @Override
         public CompletableFuture<CasResult> compareAndSwap(
-                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline) {
-            return kv.write(
+                Bytes key,
+                long expectedVersion,
+                Bytes value,
+                @Nullable TransactionPriority priority,
+                Deadline deadline) {
+            KvSender sender = priority == null ? kv : withPriority(kv, () -> priority);
+            return sender.write(
                     new KvWrite<>(
                             KvMethod.COMPARE_AND_SWAP,
                             List.of(key),
                             (region, id) ->
                                     swapRequest(region, id, key, expectedVersion, value, expiry)
-                                            .setUpdateId(updateId)
                                             .build(),
                             KvMessageMapper::toResult,
                             WriteOutcome.Swap::new),
@@ -522,14 +529,9 @@ public final class AsyncCasClient implements AsyncCasKv {
         }
 
         @Override
-        public CompletableFuture<CasGetResponse> reserve(
-                Bytes key, Reservation reservation, Deadline deadline) {
-            return leaderKv.read(
-                    KvMethod.CAS_GET,
-                    key,
-                    region -> getRequest(region, key).setReservation(reservation).build(),
-                    (region, response) -> response,
-                    deadline);
+        public CompletableFuture<Optional<VersionedValue>> reserve(
+                Bytes key, Supplier<TransactionPriority> priority, Deadline deadline) {
+            return with(priority).read(key, deadline);
         }
     }
 }

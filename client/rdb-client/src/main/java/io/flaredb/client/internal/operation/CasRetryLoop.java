@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.operation;
 
+import com.google.common.primitives.Ints;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasResult;
@@ -9,12 +10,10 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.spi.ExpiryMapper;
-import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
-import io.flaredb.proto.kv.CasGetResponse;
-import io.flaredb.proto.kv.Reservation;
+import io.flaredb.proto.kv.TransactionPriority;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -22,6 +21,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,9 +29,8 @@ import org.jspecify.annotations.Nullable;
  * compare-and-swap.
  *
  * <p>The first attempt is optimistic. After a conflict, each attempt first reserves the key on the
- * leader, because a slow function would otherwise lose to faster ones forever. The first
- * reservation blocks only other updates. If the attempt still conflicts, later reservations block
- * all writes of the key.
+ * leader, as a transaction with priority does, because a slow function would otherwise lose to
+ * faster ones forever.
  *
  * <p>The steps run sequentially, so the fields need no lock.
  */
@@ -51,12 +50,17 @@ final class CasRetryLoop {
 
         CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline);
 
+        /** Writes the key. With a priority, the write uses and ends the reservation. */
         CompletableFuture<CasResult> compareAndSwap(
-                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline);
+                Bytes key,
+                long expectedVersion,
+                Bytes value,
+                @Nullable TransactionPriority priority,
+                Deadline deadline);
 
-        /** Requests or releases a reservation, and reads the key if the reservation is granted. */
-        CompletableFuture<CasGetResponse> reserve(
-                Bytes key, Reservation reservation, Deadline deadline);
+        /** Reserves the key on the leader, and reads it. */
+        CompletableFuture<Optional<VersionedValue>> reserve(
+                Bytes key, Supplier<TransactionPriority> priority, Deadline deadline);
     }
 
     private final KeyAccess keyAccess;
@@ -66,13 +70,19 @@ final class CasRetryLoop {
     private final Function<Optional<Bytes>, Bytes> change;
     private final Deadline deadline;
     private final Backoff backoff = new Backoff(INITIAL_BACKOFF_NANOS, MAX_BACKOFF_NANOS);
-    private final long updateId = ThreadLocalRandom.current().nextLong() | 1; // never 0
+    private final TransactionPriority priority =
+            TransactionPriority.newBuilder()
+                    .setTimestamp(ThreadLocalRandom.current().nextLong() | 1) // never 0
+                    .setByArrival(true)
+                    .setExclusive(true)
+                    .build();
     private int attempts;
     private long attemptStartNanos;
 
     /** The time from the read of the previous attempt to its conflict. */
     private long lastAttemptNanos;
 
+    private long lastFunctionNanos;
     private boolean mayHaveReservation;
 
     /**
@@ -130,42 +140,31 @@ final class CasRetryLoop {
     }
 
     private CompletableFuture<Optional<VersionedValue>> reserveAndRead() {
-        long millis =
-                TimeUnit.NANOSECONDS.toMillis(2 * lastAttemptNanos + RESERVATION_MARGIN_NANOS);
-        Reservation reservation =
-                Reservation.newBuilder()
-                        .setUpdateId(updateId)
-                        .setDurationMs((int) Math.min(millis, Integer.MAX_VALUE))
-                        .setExclusive(attempts > 1)
-                        .build();
         mayHaveReservation = true;
-        return keyAccess
-                .reserve(key, reservation, deadline)
-                .thenCompose(response -> {
-                    if (!response.getNotGranted()) {
-                        return CompletableFuture.completedFuture(KvMessageMapper.toValue(response));
-                    }
-                    // A reservation that is granted too late would only delay the other updates.
-                    if (deadline.remainingNanos() < lastAttemptNanos + RESERVATION_MARGIN_NANOS) {
-                        throw new UnavailableException(
-                                "key "
-                                        + key
-                                        + " was not updated because earlier updates of it are still running"
-                                        + deadline.timeoutSuffix());
-                    }
-                    return reserveAndRead(); // without backoff, because the leader has waited
-                });
+        return keyAccess.reserve(key, this::priorityOfRead, deadline);
+    }
+
+    /** A reservation that is granted too late for the function would only delay other writes. */
+    private TransactionPriority priorityOfRead() {
+        long spareNanos = deadline.remainingNanos() - lastFunctionNanos;
+        long waitNanos = Math.max(spareNanos - RESERVATION_MARGIN_NANOS, spareNanos / 2);
+        return priority.toBuilder()
+                .setDurationMs(toMillis(2 * lastAttemptNanos + RESERVATION_MARGIN_NANOS))
+                .setMaxWaitMs(Math.max(1, toMillis(waitNanos)))
+                .build();
+    }
+
+    private static int toMillis(long nanos) {
+        return Ints.saturatedCast(TimeUnit.NANOSECONDS.toMillis(nanos));
     }
 
     /**
-     * Lets the next update start at once if this one ends without a write. Ignores the response.
+     * Lets other writes start at once if this update ends without a write. The reservation has no
+     * duration, and the response is ignored.
      */
     private void releaseReservation() {
         if (mayHaveReservation) {
-            keyAccess.reserve(
-                    key,
-                    Reservation.newBuilder().setUpdateId(updateId).build(),
-                    deadline.renewed());
+            keyAccess.reserve(key, () -> priority, deadline.renewed());
         }
     }
 
@@ -184,8 +183,9 @@ final class CasRetryLoop {
     private CompletableFuture<VersionedValue> swap(@Nullable VersionedValue current, Bytes next) {
         long version = current == null ? 0 : current.version();
         attempts++;
+        lastFunctionNanos = System.nanoTime() - attemptStartNanos;
         return keyAccess
-                .compareAndSwap(key, version, next, updateId, deadline)
+                .compareAndSwap(key, version, next, mayHaveReservation ? priority : null, deadline)
                 .thenCompose(result -> onResult(result, current, next));
     }
 

@@ -24,6 +24,7 @@ import io.flaredb.net.flow.Futures;
 import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CommitRequest;
+import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RegionError;
@@ -364,6 +365,8 @@ final class StoreRpcClient {
      */
     private static boolean hasPriority(Object request) {
         return (request instanceof CasGetRequest get && get.getContext().hasPriority())
+                || (request instanceof CompareAndSwapRequest swap
+                        && swap.getContext().hasPriority())
                 || (request instanceof CommitRequest commit && commit.getPriority() != 0)
                 || (request instanceof TxnPrepareRequest prepare && prepare.getPriority() != 0);
     }

@@ -11,8 +11,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
-import io.flaredb.proto.kv.CasGetResponse;
-import io.flaredb.proto.kv.Reservation;
+import io.flaredb.proto.kv.TransactionPriority;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -22,6 +21,8 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 class CasRetryLoopTest {
@@ -87,7 +88,7 @@ class CasRetryLoopTest {
     }
 
     @Test
-    void escalatesReservationsAndReleasesTheLastWhenFunctionThrows() {
+    void reservesAfterEachConflictAndReleasesWhenFunctionThrows() {
         AlwaysInConflict backend = new AlwaysInConflict();
         AtomicInteger runs = new AtomicInteger();
         try (Timer timer = new Timer("test-timer")) {
@@ -106,11 +107,8 @@ class CasRetryLoopTest {
 
             assertThatThrownBy(update::join).hasRootCauseMessage("sold out");
             assertThat(backend.reservations)
-                    .extracting(each ->
-                            each.getDurationMs() == 0
-                                    ? "release"
-                                    : each.getExclusive() ? "exclusive" : "updates only")
-                    .containsExactly("updates only", "exclusive", "release");
+                    .extracting(each -> each.getDurationMs() == 0 ? "release" : "reserve")
+                    .containsExactly("reserve", "reserve", "release");
         }
     }
 
@@ -169,11 +167,11 @@ class CasRetryLoopTest {
         private final List<String> readers = new CopyOnWriteArrayList<>();
 
         @Override
-        public CompletableFuture<CasGetResponse> reserve(
-                Bytes key, Reservation reservation, Deadline deadline) {
+        public CompletableFuture<Optional<VersionedValue>> reserve(
+                Bytes key, Supplier<TransactionPriority> priority, Deadline deadline) {
             readers.add(Thread.currentThread().getName());
             return CompletableFuture.completedFuture(
-                    CasGetResponse.newBuilder().setVersion(version).build());
+                    Optional.of(new VersionedValue(version, VALUE)));
         }
 
         @Override
@@ -185,7 +183,11 @@ class CasRetryLoopTest {
 
         @Override
         public CompletableFuture<CasResult> compareAndSwap(
-                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline) {
+                Bytes key,
+                long expectedVersion,
+                Bytes value,
+                @Nullable TransactionPriority priority,
+                Deadline deadline) {
             if (!raced) {
                 version++;
                 raced = true;
@@ -203,14 +205,14 @@ class CasRetryLoopTest {
     /** A key that another client changes just before every compare-and-swap. */
     private static final class AlwaysInConflict implements CasRetryLoop.KeyAccess {
         private long version = 1;
-        private final List<Reservation> reservations = new CopyOnWriteArrayList<>();
+        private final List<TransactionPriority> reservations = new CopyOnWriteArrayList<>();
 
         @Override
-        public CompletableFuture<CasGetResponse> reserve(
-                Bytes key, Reservation reservation, Deadline deadline) {
-            reservations.add(reservation);
+        public CompletableFuture<Optional<VersionedValue>> reserve(
+                Bytes key, Supplier<TransactionPriority> priority, Deadline deadline) {
+            reservations.add(priority.get());
             return CompletableFuture.completedFuture(
-                    CasGetResponse.newBuilder().setVersion(version).build());
+                    Optional.of(new VersionedValue(version, VALUE)));
         }
 
         @Override
@@ -221,7 +223,11 @@ class CasRetryLoopTest {
 
         @Override
         public CompletableFuture<CasResult> compareAndSwap(
-                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline) {
+                Bytes key,
+                long expectedVersion,
+                Bytes value,
+                @Nullable TransactionPriority priority,
+                Deadline deadline) {
             version++;
             return CompletableFuture.completedFuture(
                     new CasResult.Conflict(version, Optional.of(VALUE)));

@@ -9,14 +9,15 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Timer;
-import io.flaredb.proto.kv.CasGetResponse;
-import io.flaredb.proto.kv.Reservation;
+import io.flaredb.proto.kv.TransactionPriority;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -142,15 +143,19 @@ class PerKeyUpdateQueueTest {
 
         @Override
         public CompletableFuture<CasResult> compareAndSwap(
-                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline) {
+                Bytes key,
+                long expectedVersion,
+                Bytes value,
+                @Nullable TransactionPriority priority,
+                Deadline deadline) {
             Swap swap = new Swap(expectedVersion, new CompletableFuture<>());
             swaps.add(swap);
             return swap.result();
         }
 
         @Override
-        public CompletableFuture<CasGetResponse> reserve(
-                Bytes key, Reservation reservation, Deadline deadline) {
+        public CompletableFuture<Optional<VersionedValue>> reserve(
+                Bytes key, Supplier<TransactionPriority> priority, Deadline deadline) {
             throw new AssertionError("an update without a conflict reserved its key");
         }
     }

@@ -1,0 +1,27 @@
+package io.flaredb.server.transaction;
+
+import java.util.Comparator;
+
+/**
+ * The age of a transaction or an update in the contention for a key. A lower rank is older.
+ *
+ * <p>A transaction has its timestamp from the oracle. An update must work without the oracle, so it
+ * adopts the timestamp of the youngest contender for its key, as in a Lamport clock. It thereby
+ * follows the present contenders and precedes all later ones, whatever the clocks say.
+ *
+ * @param arrival orders the updates with one timestamp; 0 for a transaction
+ */
+public record Rank(long timestamp, long arrival) implements Comparable<Rank> {
+    static final Rank OLDEST = new Rank(Long.MIN_VALUE, 0);
+
+    /** The rank of a write without priority. */
+    static final Rank NONE = new Rank(Long.MAX_VALUE, Long.MAX_VALUE);
+
+    private static final Comparator<Rank> ORDER =
+            Comparator.comparingLong(Rank::timestamp).thenComparingLong(Rank::arrival);
+
+    @Override
+    public int compareTo(Rank other) {
+        return ORDER.compare(this, other);
+    }
+}
