@@ -1,6 +1,7 @@
 package io.flaredb.server;
 
 import com.google.common.collect.Comparators;
+import com.google.common.collect.Iterables;
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
@@ -25,7 +26,9 @@ import io.flaredb.server.checkpoint.CheckpointService;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.proxy.KvProxy;
+import io.flaredb.server.proxy.LockProxy;
 import io.flaredb.server.rpc.KvService;
+import io.flaredb.server.rpc.LockService;
 import io.flaredb.server.rpc.StoreService;
 import io.flaredb.server.rpc.WatchService;
 import io.grpc.BindableService;
@@ -67,6 +70,8 @@ public final class StoreServer implements AutoCloseable {
     private final AtomicBoolean failed = new AtomicBoolean();
     private final StoreNode node;
     private final KvService kvService;
+    private final LockService lockService;
+    private final LockProxy locks;
     private final AdmissionControl admission;
     private final WatchService watchService;
     private final RpcServer server;
@@ -124,7 +129,9 @@ public final class StoreServer implements AutoCloseable {
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
         admission = new AdmissionControl(loops, options.environment(), node.requestErrors());
-        for (BindableService service : kvService.services()) {
+        lockService = new LockService(loops, kvService.responseBudget());
+        for (BindableService service :
+                Iterables.concat(kvService.services(), List.of(lockService))) {
             services.add(
                     checkingTargetHost(
                             admission.guard(service, KvService.OVERLOADED),
@@ -201,6 +208,12 @@ public final class StoreServer implements AutoCloseable {
                         cluster,
                         () -> node.identity().clusterId(),
                         options.readLimits().maxResponseBytes());
+        locks =
+                new LockProxy(
+                        cluster.newLocks(),
+                        proxy,
+                        options.watchLimits(),
+                        options.environment().newMetricGroup());
         options.environment().statuses().add(this::status);
     }
 
@@ -397,6 +410,7 @@ public final class StoreServer implements AutoCloseable {
                             node::hasQuorum);
 
                     node.handler().forwardWith(proxy);
+                    lockService.forwardWith(locks);
                     watchService.forwardWith(
                             proxy.newWatchProxy(options.watchLimits(), node.watches()));
                     return true;
@@ -560,6 +574,7 @@ public final class StoreServer implements AutoCloseable {
             Uninterruptibles.awaitTerminationUninterruptibly(joining);
         }
         peers.close();
+        locks.close();
         proxy.close(); // first, because forwarded requests may be addressed to this store
         node.drain(); // while listening, so that clients are still redirected to the new leaders
         cluster.close(); // commits and snapshots need it for as long as this store leads a region

@@ -2,6 +2,7 @@ package io.flaredb.server;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
@@ -76,6 +77,11 @@ public class FakeClusterClient implements ClusterClient {
     @Override
     public WatchConsumer.Source newWatcher(
             KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public DelegatedLocks newLocks() {
         throw new UnsupportedOperationException();
     }
 

@@ -74,6 +74,7 @@ class CorpusReplayTest {
                         "ClusterInit",
                         "FlareKv",
                         "FlareKvInternal",
+                        "FlareLock",
                         "FlareRegion",
                         "FlareStore",
                         "FlareWatch",

@@ -14,6 +14,7 @@ import io.flaredb.fuzz.rpc.ClusterInitRpcTarget;
 import io.flaredb.fuzz.rpc.EtcdRpcTarget;
 import io.flaredb.fuzz.rpc.JsonGatewayTarget;
 import io.flaredb.fuzz.rpc.KvRpcTarget;
+import io.flaredb.fuzz.rpc.LockRpcTarget;
 import io.flaredb.fuzz.rpc.PdMembershipRpcTarget;
 import io.flaredb.fuzz.rpc.PdRecoveryRpcTarget;
 import io.flaredb.fuzz.rpc.PdRpcTarget;
@@ -44,6 +45,7 @@ final class FuzzTargets {
     static {
         TARGETS.put("kv-rpc", KvRpcTarget::new);
         TARGETS.put("watch-rpc", WatchRpcTarget::new);
+        TARGETS.put("lock-rpc", LockRpcTarget::new);
         TARGETS.put("region-rpc", RegionRpcTarget::new);
         TARGETS.put("store-rpc", StoreAdminRpcTarget::new);
         TARGETS.put("pd-rpc", PdRpcTarget::new);

@@ -389,6 +389,7 @@ class ArchitectureTest {
                         "store.ClusterClient$LocalRegions",
                         "store.ClusterClient$PageLimit",
                         "pd.PdChannel",
+                        "recipe.DelegatedLocks",
                         "session.SessionExpiredException",
                         "spi.CrossRegionException",
                         "spi.StoreNotWritableException",

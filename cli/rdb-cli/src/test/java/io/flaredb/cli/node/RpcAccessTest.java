@@ -18,6 +18,7 @@ import com.google.protobuf.Empty;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -34,7 +35,9 @@ import io.flaredb.proto.auth.GetPolicyRequest;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.GrantPermissionRequest;
 import io.flaredb.proto.auth.Permission;
+import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
+import io.flaredb.proto.kv.AcquireLockRequest;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
@@ -44,6 +47,7 @@ import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
+import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
@@ -54,6 +58,7 @@ import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseListRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
+import io.flaredb.proto.kv.LockHandle;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
@@ -138,7 +143,7 @@ class RpcAccessTest {
                     FlareKv/LeaseGrant FlareKv/LeaseKeepAlive FlareKv/LeaseRevoke FlareKv/LeaseGet
                     FlareKv/LeaseKeys FlareKvInternal/LeaseRelease Tunnel/CheckRoute Tunnel/OpenTunnel
                     FlareKv/SnapshotOpen FlareKv/SnapshotRenew FlareKv/SnapshotRelease
-                    PlacementDriver/GetActivity PlacementDriver/ListEvents
+                    PlacementDriver/GetActivity PlacementDriver/ListEvents FlareLock/Release
                     """);
 
     /** The RPCs that no user may call. */
@@ -550,6 +555,38 @@ class RpcAccessTest {
     }
 
     @Test
+    void everyNodeLocksWithThePermissionsOfItsUser() throws Exception {
+        for (int node = 0; node < nodes.size(); node++) {
+            String user = "locker" + node;
+            createUser(user, "app/");
+            Channel channel = connect(node, ca.client(user).channelCredentials());
+            var locks = FlareLockGrpc.newBlockingStub(channel);
+            var alice =
+                    FlareLockGrpc.newBlockingStub(
+                            connect(node, ca.client("alice").channelCredentials()));
+            AcquireLockRequest request = lockRequest("app/lock" + node).build();
+            LockHandle own = locks.acquire(lockRequest("app/own" + node).build()).getLock();
+            LockHandle others = alice.acquire(request).getLock();
+            assertThatThrownBy(() -> locks.renew(others)).hasMessageContaining("does not own");
+            assertThatThrownBy(() -> locks.release(others)).hasMessageContaining("does not own");
+
+            try (FlareDb admin = javaClient("admin")) {
+                KeyRange keys = KeyRange.startingWith(Bytes.utf8("app/lock" + node));
+                var waiting = FlareLockGrpc.newFutureStub(channel).acquire(request);
+                await().until(() -> admin.cas().count(keys) == 2);
+
+                auth.revokeRole(RevokeRoleRequest.newBuilder().setUser(user).setRole(user).build());
+
+                assertThatThrownBy(waiting::get).hasMessageContainingAll("PERMISSION_DENIED", user);
+                await().until(() -> admin.cas().count(keys) == 1);
+            }
+            assertThatThrownBy(() -> locks.renew(own)).hasMessageContaining("PERMISSION_DENIED");
+            locks.release(own);
+            assertThat(alice.renew(others).getHeld()).isTrue();
+        }
+    }
+
+    @Test
     void userNeitherFencesNorResolvesAnothersWriteThroughAnyNode() {
         for (int node = 0; node < nodes.size(); node++) {
             var alice =
@@ -713,7 +750,18 @@ class RpcAccessTest {
                 return call(channel, rpc, keyRequest(method, "secret"));
             }
         }
+        if (rpc.equals(FlareLockGrpc.getAcquireMethod().getFullMethodName())) {
+            return call(channel, rpc, lockRequest("secret-lock").setTimeoutMs(0).build());
+        }
+        if (rpc.startsWith(FlareLockGrpc.SERVICE_NAME)) {
+            var lock = LockHandle.newBuilder().setName(copyFromUtf8("secret-lock"));
+            return call(channel, rpc, lock.setLeaseId(UNKNOWN_LEASE).build());
+        }
         return call(channel, rpc, Empty.getDefaultInstance());
+    }
+
+    private static AcquireLockRequest.Builder lockRequest(String name) {
+        return AcquireLockRequest.newBuilder().setName(copyFromUtf8(name)).setTtlMs(600_000);
     }
 
     /** Sends one message, and returns OK at the first response or else the status of the call. */

@@ -3,6 +3,7 @@ package io.flaredb.rpc.auth;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.PolicyDistributionGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
+import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.node.AddressProbeGrpc;
@@ -68,6 +69,10 @@ public enum AccessRule {
         // The target of a tunnel checks each call inside it.
         KEYS.appliesTo(TunnelGrpc.getOpenTunnelMethod());
         KEYS.appliesTo(FlareWatchGrpc.getWatchMethod(), FlareWatchGrpc.getWatchRegionMethod());
+        KEYS.appliesTo(
+                FlareLockGrpc.getAcquireMethod(),
+                FlareLockGrpc.getRenewMethod(),
+                FlareLockGrpc.getReleaseMethod());
         KvMethod.values().forEach(method -> KEYS.appliesTo(method.descriptor()));
         ADMIN.appliesTo(
                 FlareKvInternalGrpc.getExtensionGetMethod(),

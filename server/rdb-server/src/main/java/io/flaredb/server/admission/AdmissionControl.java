@@ -3,6 +3,7 @@ package io.flaredb.server.admission;
 import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.net.connect.UserAgents;
 import io.flaredb.net.flow.CongestionWindow;
+import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.ServerEnvironment;
@@ -83,8 +84,11 @@ public final class AdmissionControl implements AutoCloseable {
     /**
      * The methods that keep leases and locks. They carry no values, so bulk work cannot use them.
      */
-    private static final Set<KvMethod<?, ?>> URGENT =
-            Set.of(KvMethod.LEASE_KEEP_ALIVE, KvMethod.CAS_GET_VERSION);
+    private static final Set<String> URGENT =
+            Set.of(
+                    KvMethod.LEASE_KEEP_ALIVE.descriptor().getFullMethodName(),
+                    KvMethod.CAS_GET_VERSION.descriptor().getFullMethodName(),
+                    FlareLockGrpc.getRenewMethod().getFullMethodName());
 
     /**
      * @param user empty unless the method is urgent. Only administrators create users, which bounds
@@ -170,8 +174,7 @@ public final class AdmissionControl implements AutoCloseable {
     }
 
     private static boolean isUrgent(MethodDescriptor<?, ?> method) {
-        KvMethod<?, ?> known = KV_METHODS.get(method.getFullMethodName());
-        return known != null && URGENT.contains(known);
+        return URGENT.contains(method.getFullMethodName());
     }
 
     /** Returns the entrance of the current stream, or null if its messages need no admission. */

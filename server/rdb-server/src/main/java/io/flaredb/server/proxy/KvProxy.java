@@ -59,7 +59,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     private static final Duration STOP_GRACE = Duration.ofSeconds(2);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
-    private static final String SHUTTING_DOWN = "the store is shutting down; use another node";
+    static final String SHUTTING_DOWN = "the store is shutting down; use another node";
 
     private final ClusterClient cluster;
     private final LongSupplier ownClusterId;
@@ -131,13 +131,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                         sizeBytes,
                         method == KvMethod.LEASE_KEEP_ALIVE || method == KvMethod.EXTENSION_RENEW);
         if (release == null) {
-            responder.fail(
-                    closed
-                            ? noEffect(Code.UNAVAILABLE, SHUTTING_DOWN, null)
-                            : noEffect(
-                                    Code.RESOURCE_EXHAUSTED,
-                                    "the store is forwarding too many requests; retry later",
-                                    null));
+            responder.fail(rejection());
             return;
         }
         Deadline deadline =
@@ -171,7 +165,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
      * Returns the action that releases a request's memory, or null if the store or the user has
      * none left.
      */
-    private @Nullable Runnable tryReserve(String user, int sizeBytes, boolean isRenewal) {
+    @Nullable Runnable tryReserve(String user, int sizeBytes, boolean isRenewal) {
         // Like the budget, the quota has reserves for small requests and for renewals.
         int eighths = isRenewal ? 8 : sizeBytes < CongestionWindow.MIN_REQUEST_BYTES ? 7 : 6;
         long quotaBytes =
@@ -190,6 +184,16 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             reserved.release(sizeBytes);
             quota.release(user, quotaBytes);
         };
+    }
+
+    /** Returns the failure of a request for which {@link #tryReserve} has found no memory. */
+    RequestFailure rejection() {
+        return closed
+                ? noEffect(Code.UNAVAILABLE, SHUTTING_DOWN, null)
+                : noEffect(
+                        Code.RESOURCE_EXHAUSTED,
+                        "the store is forwarding too many requests; retry later",
+                        null);
     }
 
     /**
@@ -261,7 +265,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         }
     }
 
-    private RequestFailure classify(KvMethod<?, ?> method, Throwable error) {
+    RequestFailure classify(KvMethod<?, ?> method, Throwable error) {
         return switch (error) {
             case SnapshotLostException e -> noEffect(Code.FAILED_PRECONDITION, e.getMessage(), e);
             case InvalidRequestException e ->

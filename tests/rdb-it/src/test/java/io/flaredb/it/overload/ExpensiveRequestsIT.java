@@ -28,6 +28,7 @@ import io.flaredb.it.overload.RequestGenerator.Stage;
 import io.flaredb.it.process.Node;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvInternalGrpc;
+import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.testlog.TestSeed;
@@ -106,6 +107,7 @@ class ExpensiveRequestsIT {
                         FlareKvGrpc.getServiceDescriptor(),
                         FlareKvInternalGrpc.getServiceDescriptor(),
                         FlareWatchGrpc.getServiceDescriptor(),
+                        FlareLockGrpc.getServiceDescriptor(),
                         KVGrpc.getServiceDescriptor(),
                         WatchGrpc.getServiceDescriptor(),
                         LeaseGrpc.getServiceDescriptor(),

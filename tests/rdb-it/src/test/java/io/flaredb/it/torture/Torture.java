@@ -226,6 +226,7 @@ public final class Torture {
                         options,
                         clients,
                         cluster.connector(TIMEOUTS.getFirst()),
+                        cluster.openChannels(),
                         stats,
                         problems,
                         isInjectedCorruption);

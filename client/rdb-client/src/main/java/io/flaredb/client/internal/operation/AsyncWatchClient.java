@@ -2,6 +2,7 @@ package io.flaredb.client.internal.operation;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.watcher.RangeWatcher;
 import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.internal.watcher.WatchSubscription;
@@ -20,10 +21,18 @@ import java.util.concurrent.Flow;
  */
 public final class AsyncWatchClient implements AsyncWatches {
     private final WatchManager manager;
+    private final WatchTransport transport;
     private final OperationRunner runner;
 
     public AsyncWatchClient(WatchManager manager, OperationRunner runner) {
+        this(manager, manager.transport(), runner);
+    }
+
+    /** Creates a client that opens its streams with another transport than the manager's. */
+    public AsyncWatchClient(
+            WatchManager manager, WatchTransport transport, OperationRunner runner) {
         this.manager = manager;
+        this.transport = transport;
         this.runner = runner;
     }
 
@@ -31,14 +40,14 @@ public final class AsyncWatchClient implements AsyncWatches {
     public CompletableFuture<Watch> watch(
             KeyRange range, WatchOptions options, WatchListener listener) {
         return start(
-                manager.newWatcher(range, options, listener),
+                manager.newWatcher(transport, range, options, listener),
                 () -> ArgumentValidator.checkRange(range));
     }
 
     @Override
     public CompletableFuture<Watch> watch(Bytes key, WatchOptions options, WatchListener listener) {
         return start(
-                manager.newWatcher(new KeyRange(key, key.next()), options, listener),
+                manager.newWatcher(transport, new KeyRange(key, key.next()), options, listener),
                 () -> ArgumentValidator.checkKey(key));
     }
 
@@ -49,7 +58,7 @@ public final class AsyncWatchClient implements AsyncWatches {
         return subscriber ->
                 WatchSubscription.subscribe(
                         subscriber,
-                        consumer -> manager.newWatcher(range, options, consumer),
+                        consumer -> manager.newWatcher(transport, range, options, consumer),
                         watcher -> start(watcher, () -> ArgumentValidator.checkRange(range)));
     }
 

@@ -112,7 +112,7 @@ public final class LeaseRequests {
     }
 
     /** Like {@link #revoke(Bytes)}, but waits only for the keys in a range. */
-    CompletableFuture<LeaseRevokeResponse> revoke(Bytes id, KeyRange keys) {
+    public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id, KeyRange keys) {
         return kv.write(
                         new KvWrite<>(
                                 KvMethod.LEASE_REVOKE,

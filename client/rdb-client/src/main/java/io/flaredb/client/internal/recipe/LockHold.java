@@ -234,6 +234,14 @@ final class LockHold implements Leadership, LockManager.Contender {
         return released;
     }
 
+    /** Stops keeping the lock without releasing it, and returns its lease. */
+    PooledLease detach() {
+        closing = true;
+        lease.stopRenewing();
+        stopWatching();
+        return lease;
+    }
+
     private void startRelease() {
         if (releaseStarted || proclaiming) {
             return;

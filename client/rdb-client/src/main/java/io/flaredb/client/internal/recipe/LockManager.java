@@ -17,11 +17,11 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state that all locks and elections of one client share. Except for {@link #close}, its
- * methods are confined to the {@link CoordinationLoop}.
+ * The state that all locks and elections of one client share. Except for closing, its methods are
+ * confined to the {@link CoordinationLoop}.
  */
 final class LockManager {
-    private static final long CLOSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+    static final long CLOSE_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final int LOSS_THREADS = 32;
     private static final int COMPLETION_THREADS = 8;
 
@@ -94,6 +94,17 @@ final class LockManager {
      * of the leases that hold no lock, so that this client's waiters do not delay other clients.
      */
     void close() {
+        CompletableFuture<Void> revoked = endContenders();
+        Runnable cancelTimeout = timer.after(CLOSE_NANOS, () -> revoked.complete(null));
+        revoked.join();
+        cancelTimeout.run();
+        confirmer.close();
+        lossCallbacks.close();
+        completions.close();
+    }
+
+    /** The first step of {@link #close}. The future completes after the revocations. */
+    CompletableFuture<Void> endContenders() {
         CompletableFuture<Void> revoked = new CompletableFuture<>();
         loop.execute(() -> {
             closed = true;
@@ -101,11 +112,6 @@ final class LockManager {
             List.copyOf(queues.values()).forEach(LockQueue::close);
             leases.drain().whenComplete((done, error) -> revoked.complete(null));
         });
-        Runnable cancelTimeout = timer.after(CLOSE_NANOS, () -> revoked.complete(null));
-        revoked.join();
-        cancelTimeout.run();
-        confirmer.close();
-        lossCallbacks.close();
-        completions.close();
+        return revoked;
     }
 }

@@ -72,6 +72,7 @@ final class LockRequest implements LockManager.Contender {
     private boolean inFlight;
     private boolean timedOut;
     private boolean cancelled;
+    private boolean failsOnOutage;
 
     /** Whether the lease has no key, except for that of a write in flight. */
     private boolean isJoining;
@@ -103,6 +104,11 @@ final class LockRequest implements LockManager.Contender {
         this.published = published;
         this.timeoutNanos = timeoutNanos;
         this.timedOut = timeoutNanos <= 0;
+    }
+
+    /** Makes the request fail instead of joining the queue again. Call it before {@link #start}. */
+    void failOnOutage() {
+        failsOnOutage = true;
     }
 
     /** Starts the request. The future completes on the loop. May be called on any thread. */
@@ -143,7 +149,7 @@ final class LockRequest implements LockManager.Contender {
             discardLease();
             outage = new UnavailableException("the lease of the waiter has ended");
         }
-        if (cancelled || (timedOut && attempted)) {
+        if (cancelled || (timedOut && attempted) || (failsOnOutage && outage != null)) {
             withdraw();
         } else if (retry.isPending()) {
             return;

@@ -18,7 +18,12 @@ final class LockValue {
 
     /** Returns a value that no other key has. */
     static Bytes next() {
-        return Bytes.utf8("lock " + UUID.randomUUID() + " " + PROCESS);
+        return next(PROCESS);
+    }
+
+    /** The same for a lock that another process will hold. */
+    static Bytes next(String process) {
+        return Bytes.utf8("lock " + UUID.randomUUID() + " " + process);
     }
 
     /** Avoids {@code InetAddress.getLocalHost}, whose DNS lookup could block the client's locks. */

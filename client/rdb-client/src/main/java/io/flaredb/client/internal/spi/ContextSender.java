@@ -55,7 +55,7 @@ public record ContextSender(Supplier<RegionContext> fields, KvSender sender) imp
     }
 
     /** Returns the region with a request context that has these fields. */
-    public static RegionRef withFields(RegionRef region, RegionContext fields) {
+    static RegionRef withFields(RegionRef region, RegionContext fields) {
         return new RegionRef.Plain(
                 region.regionId(),
                 region.range(),

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import java.util.concurrent.CompletableFuture;
@@ -19,6 +20,15 @@ public interface WatchTransport {
      */
     CompletableFuture<RegionStream> open(
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline);
+
+    /** Returns a transport that adds fields to the context of every request. */
+    default WatchTransport withFields(RegionContext fields) {
+        return (key, request, deadline) ->
+                open(
+                        key,
+                        region -> request.apply(ContextSender.withFields(region, fields)),
+                        deadline);
+    }
 
     /** An open stream, which receives responses only as fast as they are requested. */
     interface RegionStream {

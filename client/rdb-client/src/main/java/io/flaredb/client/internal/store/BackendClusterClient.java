@@ -8,6 +8,7 @@ import com.google.common.cache.LoadingCache;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.session.RegionSessions;
 import io.flaredb.client.internal.session.RequestTicket;
 import io.flaredb.client.internal.snapshot.PinnedSender;
@@ -16,7 +17,6 @@ import io.flaredb.client.internal.spi.ContextSender;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.RegionRef;
-import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
 import io.flaredb.client.internal.watcher.WatchConsumer;
 import io.flaredb.client.internal.watcher.WatchManager;
@@ -244,14 +244,12 @@ public final class BackendClusterClient implements ClusterClient {
     @Override
     public WatchConsumer.Source newWatcher(
             KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer) {
-        WatchTransport streams = backend.watches();
-        WatchTransport asUser =
-                (key, request, deadline) ->
-                        streams.open(
-                                key,
-                                region -> request.apply(ContextSender.withFields(region, user)),
-                                deadline);
-        return watches.newWatcher(asUser, range, options, consumer);
+        return watches.newWatcher(backend.watches().withFields(user), range, options, consumer);
+    }
+
+    @Override
+    public DelegatedLocks newLocks() {
+        return new DelegatedLocks(backend, writers::getUnchecked, watches, timer);
     }
 
     @Override

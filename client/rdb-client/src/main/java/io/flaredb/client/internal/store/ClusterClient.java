@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.pd.PdChannel;
 import io.flaredb.client.internal.pd.StorePdConnection;
+import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.remote.RemoteBackend;
 import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.client.internal.store.ClusterClient.PageLimit;
@@ -144,6 +145,9 @@ public interface ClusterClient extends AutoCloseable {
     /** Creates a watcher that has not been started. See {@link #send} for {@code user}. */
     WatchConsumer.Source newWatcher(
             KeyRange range, WatchOptions options, RegionContext user, WatchConsumer consumer);
+
+    /** Creates the locks that the store acquires for its callers. Close them before this client. */
+    DelegatedLocks newLocks();
 
     /** Fails the requests and watches in flight. Idempotent. */
     @Override

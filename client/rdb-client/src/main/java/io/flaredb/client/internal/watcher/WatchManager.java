@@ -127,6 +127,10 @@ public final class WatchManager implements AutoCloseable {
         return new RangeWatcher(this, transport, range, options, listener);
     }
 
+    public WatchTransport transport() {
+        return transport;
+    }
+
     Backend backend() {
         return backend;
     }

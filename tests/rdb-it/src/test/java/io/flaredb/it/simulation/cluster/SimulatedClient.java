@@ -11,6 +11,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.client.internal.spi.CrossRegionException;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.internal.store.ClusterClient;
@@ -332,6 +333,11 @@ public final class SimulatedClient implements ClusterClient {
                         callPd(
                                 "timestamp",
                                 pd -> new TimestampRange(pd.allocateTimestamps(count), count)));
+    }
+
+    @Override
+    public DelegatedLocks newLocks() {
+        throw new UnsupportedOperationException();
     }
 
     @Override

@@ -12,6 +12,7 @@ import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
 import io.flaredb.it.torture.verdict.WatchAudit;
 import io.flaredb.it.torture.workload.AuditedWatcher.Style;
+import io.grpc.ManagedChannel;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -58,6 +59,7 @@ public final class CoordinationWorkload {
             long fencedWrites) {}
 
     private final int regions;
+    private final List<ManagedChannel> nodes;
     private final ProblemLog problems;
     private final OperationExecutor executor;
     private final WatchAudit watchAudit = new WatchAudit();
@@ -78,15 +80,18 @@ public final class CoordinationWorkload {
      * Starts the threads.
      *
      * @param connector creates a client that the caller must close
+     * @param nodes a channel to each node. {@link #stop} closes them.
      */
     public CoordinationWorkload(
             TortureOptions options,
             List<FlareDb> clients,
             Supplier<FlareDb> connector,
+            List<ManagedChannel> nodes,
             OperationStats stats,
             ProblemLog problems,
             Predicate<CorruptionException> isInjectedCorruption) {
         this.regions = options.regions();
+        this.nodes = nodes;
         this.problems = problems;
         executor =
                 new OperationExecutor(stats, problems, isInjectedCorruption, options.disksFail());
@@ -192,12 +197,15 @@ public final class CoordinationWorkload {
                 "paused-holder",
                 PAUSED_HOLDERS_PER_SECOND,
                 () -> locks.pausedHolderStep(connector, clients.getFirst(), own));
+        SplittableRandom forGrpc = random.split();
+        writerThreads.add("grpc-contender", rate, () -> locks.grpcStep(nodes, forGrpc));
     }
 
     /** Stops all threads except those of the long-lived watchers. */
     public void stop() throws InterruptedException {
         watchers.forEach(AuditedWatcher::catchUp);
         writerThreads.stop();
+        nodes.forEach(ManagedChannel::shutdownNow);
         closeShortLived();
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.it.torture.workload;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
@@ -8,8 +9,14 @@ import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.it.load.Pacer;
 import io.flaredb.it.torture.verdict.FencingAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ThreadDiagnostics;
 import io.flaredb.it.torture.workload.OperationExecutor.Result;
 import io.flaredb.it.torture.workload.OperationStats.Kind;
+import io.flaredb.proto.kv.AcquireLockRequest;
+import io.flaredb.proto.kv.AcquireLockResponse;
+import io.flaredb.proto.kv.FlareLockGrpc;
+import io.grpc.ManagedChannel;
+import io.grpc.StatusRuntimeException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -85,6 +92,41 @@ final class LockWorkload {
             Pacer.sleep(PAUSED_WRITE_INTERVAL);
             superseded = lock.audit.highestToken() > acquired.get().token();
             guardedWrite(writer, lock, acquired.get());
+        }
+    }
+
+    /**
+     * Acquires a lock through one node, and renews and releases it through others. Some calls end
+     * while they wait, and some holders disappear.
+     */
+    void grpcStep(List<ManagedChannel> nodes, RandomGenerator random) {
+        Lock lock = locks.get(random.nextInt(LOCKS));
+        Supplier<FlareLockGrpc.FlareLockBlockingStub> anyNode =
+                () ->
+                        FlareLockGrpc.newBlockingStub(nodes.get(random.nextInt(nodes.size())))
+                                .withDeadlineAfter(
+                                        Duration.ofMillis(random.nextInt(2 * MAX_WAIT_MILLIS)));
+        var request =
+                AcquireLockRequest.newBuilder()
+                        .setName(ByteString.copyFrom(lock.name.toByteArray()))
+                        .setTtlMs((int) TTL.toMillis())
+                        .setTimeoutMs(random.nextInt(MAX_WAIT_MILLIS));
+        try {
+            long highestBefore = lock.audit.highestToken();
+            AcquireLockResponse held = anyNode.get().acquire(request.build());
+            if (!held.hasLock()) {
+                return;
+            }
+            lock.audit.recordAcquired(highestBefore, held.getToken());
+            highestBefore = lock.audit.highestToken();
+            if (anyNode.get().renew(held.getLock()).getHeld()) {
+                lock.audit.recordHeld(highestBefore, held.getToken());
+            }
+            if (random.nextInt(8) != 0) {
+                anyNode.get().release(held.getLock());
+            }
+        } catch (StatusRuntimeException e) {
+            ThreadDiagnostics.recordError(e);
         }
     }
 

@@ -1,0 +1,209 @@
+package io.flaredb.client.internal.recipe;
+
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+
+import com.google.common.cache.CacheBuilder;
+import com.google.common.cache.CacheLoader;
+import com.google.common.cache.LoadingCache;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.keepalive.LeaseRenewer;
+import io.flaredb.client.internal.operation.ArgumentValidator;
+import io.flaredb.client.internal.operation.AsyncCasClient;
+import io.flaredb.client.internal.operation.AsyncLeaseClient;
+import io.flaredb.client.internal.operation.AsyncWatchClient;
+import io.flaredb.client.internal.operation.KeepAliveSender;
+import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.operation.PerKeyUpdateQueue;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.ContextSender;
+import io.flaredb.client.internal.spi.ExpiryMapper;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.watcher.WatchManager;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Timer;
+import io.flaredb.proto.kv.AcquireLockRequest;
+import io.flaredb.proto.kv.AcquireLockResponse;
+import io.flaredb.proto.kv.LockHandle;
+import io.flaredb.proto.kv.RegionContext;
+import io.grpc.Context;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+
+/**
+ * Runs the lock recipe in a store, on behalf of the callers of {@code lockpb.proto}. Thread-safe.
+ *
+ * <p>The store waits with a lease that it has granted as the caller, and passes the lease on with
+ * the lock. It keeps no state about a holder. Callers do not bring a lease as they do in etcd: two
+ * attempts would share it, and the cancellation of one could release the lock of the other.
+ *
+ * <p>Each {@code user} has only the {@code on_behalf_of} fields. Methods throw {@link
+ * io.flaredb.client.InvalidRequestException}, and must be called outside of a gRPC call's context.
+ */
+public final class DelegatedLocks {
+    /** The store bounds the callers instead. */
+    private static final FlareDbOptions OPTIONS =
+            FlareDbOptions.defaults().withMaxInFlight(1 << 20);
+
+    private final Backend backend;
+    private final Function<String, KvSender> writers;
+    private final WatchManager watches;
+    private final Timer timer;
+    private final OperationRunner runner;
+    private final RetryLoop retry;
+
+    /** A manager without requests needs no closing: its watches and leases end within seconds. */
+    private final LoadingCache<RegionContext, LockManager> managers =
+            CacheBuilder.newBuilder().weakValues().build(CacheLoader.from(this::newManager));
+
+    /**
+     * Creates the locks of a store.
+     *
+     * @param writers returns the sender that has the sessions of a user name
+     */
+    public DelegatedLocks(
+            Backend backend,
+            Function<String, KvSender> writers,
+            WatchManager watches,
+            Timer timer) {
+        this.backend = backend;
+        this.writers = writers;
+        this.watches = watches;
+        this.timer = timer;
+        this.retry = new RetryLoop(timer);
+        this.runner =
+                OperationRunner.direct(OPTIONS, new OperationRunner.Lifecycle(OPTIONS))
+                        .withTimeout(this::timeout);
+    }
+
+    private Duration timeout() {
+        return backend.coordinationTimeout(OPTIONS.timeout());
+    }
+
+    private KvSender writerOf(RegionContext user) {
+        return new ContextSender(() -> user, writers.apply(user.getOnBehalfOf()));
+    }
+
+    private KvSender renewerOf(RegionContext user) {
+        return new ContextSender(() -> user, backend.coordinationKv());
+    }
+
+    private AsyncCasClient casOver(KvSender kv) {
+        return new AsyncCasClient(
+                kv, kv, runner, retry, new PerKeyUpdateQueue(timer), Runnable::run);
+    }
+
+    private LockManager newManager(RegionContext user) {
+        var renewer =
+                new LeaseRenewer(
+                        new KeepAliveSender(renewerOf(user), OPTIONS, this::timeout),
+                        timer::after,
+                        System::nanoTime,
+                        Runnable::run,
+                        Runnable::run,
+                        ClientMetrics.NONE);
+        return new LockManager(
+                casOver(writerOf(user)),
+                new AsyncLeaseClient(writerOf(user), runner, renewer),
+                new BoundedLockWatches(
+                        new AsyncWatchClient(
+                                watches, backend.lockWatches().withFields(user), runner)),
+                timer,
+                Runnable::run);
+    }
+
+    /**
+     * Waits for a lock. The future completes when the request has the lock or has left the queue.
+     *
+     * @param process describes the caller in the value of a lock
+     * @param cancellation ends the wait, and releases a lock that is acquired meanwhile
+     */
+    public CompletableFuture<AcquireLockResponse> acquire(
+            AcquireLockRequest call,
+            RegionContext user,
+            String process,
+            CompletableFuture<?> cancellation) {
+        LockKeys keys = new LockKeys(toBytes(call.getName()));
+        long ttlMs = Integer.toUnsignedLong(call.getTtlMs());
+        ArgumentValidator.rejectIfInvalid(ExpiryLimits.leaseTtlProblem(ttlMs));
+        // A lock publishes its value like a candidate, because the view has no values to compare.
+        Bytes value = call.hasValue() ? toBytes(call.getValue()) : LockValue.next(process);
+        ArgumentValidator.checkValue(value);
+        long timeoutNanos =
+                call.hasTimeoutMs()
+                        ? TimeUnit.MILLISECONDS.toNanos(Integer.toUnsignedLong(call.getTimeoutMs()))
+                        : LockRequest.NO_TIMEOUT;
+
+        LockManager manager = managers.getUnchecked(user);
+        var request = new LockRequest(manager, keys, Duration.ofMillis(ttlMs), value, timeoutNanos);
+        request.failOnOutage(); // another node may still reach the cluster
+        CompletableFuture<Optional<LockHold>> acquired = request.start();
+        cancellation.thenRun(Context.ROOT.wrap(request::cancel));
+        return acquired.thenApplyAsync(
+                held -> {
+                    if (cancellation.isDone()) {
+                        held.map(LockHold::detach).ifPresent(manager.leases::discard);
+                        throw new UnavailableException("the call has ended");
+                    }
+                    var response = AcquireLockResponse.newBuilder();
+                    held.ifPresent(hold ->
+                            response.setToken(hold.token())
+                                    .getLockBuilder()
+                                    .setName(call.getName())
+                                    .setLeaseId(toProto(hold.detach().id().bytes())));
+                    return response.build();
+                },
+                manager.loop::execute);
+    }
+
+    /** Renews the lease of a lock if the lock's key is still attached to it, and says whether. */
+    public CompletableFuture<Boolean> renew(
+            LockHandle lock, RegionContext user, Deadline deadline) {
+        LockKeys keys = new LockKeys(toBytes(lock.getName()));
+        LeaseId lease = leaseOf(lock);
+        KvSender kv = renewerOf(user);
+        return casOver(kv)
+                .getVersion(keys.name())
+                .thenCompose(holder ->
+                        holder.flatMap(VersionedValue::lease).equals(Optional.of(lease))
+                                ? new LeaseRequests(kv, deadline)
+                                        .keepAlive(List.of(lease.bytes()))
+                                        .thenApply(ttls -> ttls.get(0) != 0)
+                                : CompletableFuture.completedFuture(false));
+    }
+
+    /** Revokes the lease of a lock, and waits until the lock's key is deleted. */
+    public CompletableFuture<?> release(LockHandle lock, RegionContext user, Deadline deadline) {
+        LockKeys keys = new LockKeys(toBytes(lock.getName()));
+        return new LeaseRequests(writerOf(user), deadline)
+                .revoke(leaseOf(lock).bytes(), keys.range());
+    }
+
+    private static LeaseId leaseOf(LockHandle lock) {
+        ArgumentValidator.rejectIfInvalid(ExpiryLimits.leaseIdProblem(lock.getLeaseId().size()));
+        return ExpiryMapper.toLeaseId(lock.getLeaseId());
+    }
+
+    /** Fails all waiting requests, and waits up to a second until they have left their queues. */
+    public void close() {
+        List<CompletableFuture<Void>> ended = new ArrayList<>();
+        managers.asMap().values().forEach(manager -> ended.add(manager.endContenders()));
+        CompletableFuture.allOf(ended.toArray(CompletableFuture<?>[]::new))
+                .completeOnTimeout(null, LockManager.CLOSE_NANOS, TimeUnit.NANOSECONDS)
+                .join();
+        retry.close();
+    }
+}
