@@ -11,11 +11,18 @@ const db = new FlareDb(process.argv[2] ?? "127.0.0.1:2379", 15000, {
   token: process.env.FLAREDB_TOKEN,
 });
 await db.put("user/1", "Ada");
-await db.put("user/2", "Grace");
 console.log(`get: ${await db.get("user/1")}`);
-for await (const { key, value } of db.scan("user/", "user0")) {
-  console.log(`scan: ${key} = ${value}`);
+
+const lock = await db.lock("locks/visits");
+try {
+  console.log(`locked with token ${lock.token}`);
+  console.log(`visits: ${await db.increment("visits")}`);
+} finally {
+  await lock.release();
 }
-console.log(`visits: ${await db.increment("visits")}`);
-console.log(`timestamp: ${await db.timestamp()}`);
+
+for await (const event of db.watch("user/", "user0")) {
+  if (event.type === "WATCH_EVENT_TYPE_SYNCED") break; // Changes would follow.
+  console.log(`watch: ${event.key} = ${event.value}`);
+}
 db.close();

@@ -1,4 +1,4 @@
-// A minimal FlareDB client. It sends each request to one node, and fails over to the next node.
+// A minimal FlareDB client for CAS keys, watches and locks. It uses one node, and fails over to the next.
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -6,20 +6,22 @@ import grpc from "@grpc/grpc-js";
 import protoLoader from "@grpc/proto-loader";
 
 const PROTO_DIR = fileURLToPath(new URL("../../protocol/rdb-proto/src/main/protobuf", import.meta.url));
-const { kv, pd } = grpc.loadPackageDefinition(
-  protoLoader.loadSync(["kvrpc.proto", "pdpb.proto"], { includeDirs: [PROTO_DIR], longs: String, defaults: true }),
-).flaredb;
+const LOADING = { includeDirs: [PROTO_DIR], longs: String, enums: String, oneofs: true, defaults: true };
+const api = grpc.loadPackageDefinition(protoLoader.loadSync(["watchpb.proto", "lockpb.proto"], LOADING)).flaredb.kv.v1;
 
 const ATTEMPT_TIMEOUT_MS = 3000;
-const BACKOFF_MS = 50;
-const CHANNEL_OPTIONS = { "grpc.max_receive_message_length": 5 << 20, "grpc.max_reconnect_backoff_ms": 1000 };
+const CHANNEL_OPTIONS = {
+  "grpc.max_receive_message_length": 5 << 20,
+  "grpc.max_reconnect_backoff_ms": 1000,
+  "grpc.keepalive_time_ms": 10000, // Watches and waits for locks have no deadline, so pings detect a frozen node.
+  "grpc.keepalive_timeout_ms": 5000,
+};
 const RETRYABLE = ["UNAVAILABLE", "UNKNOWN", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "CANCELLED", "INTERNAL"]
   .map((name) => grpc.status[name]);
 
 export class FlareDb {
   #nodes;
   #timeoutMs;
-  #current = 0;
   #session = newSession();
 
   /**
@@ -30,40 +32,67 @@ export class FlareDb {
     const credentials = newCredentials(security);
     this.#timeoutMs = timeoutMs;
     this.#nodes = endpoints.split(",").map((address) => ({
-      kv: new kv.v1.FlareKv(address, credentials, CHANNEL_OPTIONS),
-      pd: new pd.v1.PlacementDriver(address, credentials, CHANNEL_OPTIONS),
+      kv: new api.FlareKv(address, credentials, CHANNEL_OPTIONS),
+      watch: new api.FlareWatch(address, credentials, CHANNEL_OPTIONS),
+      lock: new api.FlareLock(address, credentials, CHANNEL_OPTIONS),
     }));
   }
 
   async put(key, value) {
-    await this.#write("RawPut", { key: Buffer.from(key), value: Buffer.from(value) });
+    await this.#write("CasPut", { key: Buffer.from(key), value: Buffer.from(value) });
   }
 
   /** Returns a Buffer, or undefined if the key does not exist. */
   async get(key) {
-    return (await this.#call("kv", "RawGet", { key: Buffer.from(key) })).value;
+    const { version, value } = await this.#call("kv", "CasGet", { key: Buffer.from(key) });
+    return version === "0" ? undefined : value;
   }
 
-  /** Yields the raw entries from start (inclusive) to end (exclusive). An empty bound is open. */
-  async *scan(start = "", end = "") {
-    for (let startKey = Buffer.from(start); startKey !== undefined; ) {
-      const page = await this.#call("kv", "RawScan", { startKey, endKey: Buffer.from(end), limit: 1000 });
-      yield* page.entries;
-      startKey = page.resumeKey;
-    }
-  }
-
-  /** Adds to the counter at a CAS key, and returns its new value as a BigInt. */
+  /** Adds to a counter, and returns its new value as a BigInt. */
   async increment(key, delta = 1) {
     const response = await this.#write("CasIncrement", { key: Buffer.from(key), delta: String(delta) });
-    if (!response.incremented) {
-      throw new Error(`cannot increment ${key}: ${response.overflow ? "overflow" : "the value is not an integer"}`);
-    }
+    if (!response.incremented) throw new Error(`cannot increment ${key}: ${response.result}`);
     return BigInt(response.incremented.value);
   }
 
-  async timestamp() {
-    return BigInt((await this.#call("pd", "GetTso", { count: 1 })).first);
+  /** Yields the existing keys from start (inclusive) to end (exclusive), a SYNCED event, and then every change. */
+  async *watch(start, end) {
+    const request = { startKey: Buffer.from(start), endKey: Buffer.from(end), initialState: true };
+    for (;;) {
+      const [node] = this.#nodes;
+      const stream = node.watch.Watch(request);
+      try {
+        for await (const { events, cursor } of stream) {
+          yield* events;
+          request.cursor = cursor;
+        }
+      } catch (error) {
+        await this.#failOver(node, error);
+      } finally {
+        stream.on("error", () => {}).cancel();
+      }
+    }
+  }
+
+  /** Waits for a lock, and renews it until release(). With a value, it campaigns in an election. */
+  async lock(name, { ttlMs = 10000, value } = {}) {
+    const request = { name: Buffer.from(name), ttlMs, value: value === undefined ? undefined : Buffer.from(value) };
+    const { lock, token } = await this.#call("lock", "Acquire", request, Infinity);
+    let heldUntil = 0;
+    const isHeld = () => performance.now() < heldUntil;
+    const renew = async () => {
+      const sent = performance.now();
+      heldUntil = (await this.#call("lock", "Renew", lock)).held ? sent + ttlMs : 0;
+    };
+    await renew();
+    if (!isHeld()) return this.lock(name, { ttlMs, value });
+    const renewals = setInterval(() => renew().catch(() => {}), ttlMs / 3); // After failures, isHeld() becomes false.
+    const release = async () => {
+      clearInterval(renewals);
+      heldUntil = ttlMs = 0;
+      await this.#call("lock", "Release", lock);
+    };
+    return { token: BigInt(token), isHeld, release };
   }
 
   close() {
@@ -90,23 +119,25 @@ export class FlareDb {
     }
   }
 
-  async #call(service, method, request) {
-    const end = Date.now() + this.#timeoutMs;
+  async #call(service, method, request, timeoutMs = this.#timeoutMs) {
+    const end = Date.now() + timeoutMs;
     for (let attempts = 1; ; attempts++) {
-      const index = this.#current;
-      const deadline = Math.min(end, Date.now() + ATTEMPT_TIMEOUT_MS);
+      const [node] = this.#nodes;
+      const deadline = end === Infinity ? end : Math.min(end, Date.now() + ATTEMPT_TIMEOUT_MS);
       try {
         return await new Promise((resolve, reject) =>
-          this.#nodes[index][service][method](request, { deadline }, (error, response) =>
-            error ? reject(error) : resolve(response)));
+          node[service][method](request, { deadline }, (error, response) => (error ? reject(error) : resolve(response))));
       } catch (error) {
-        if (!RETRYABLE.includes(error.code) || Date.now() + BACKOFF_MS >= end) {
-          throw Object.assign(error, { attempts });
-        }
-        if (this.#current === index) this.#current = (index + 1) % this.#nodes.length;
-        await sleep(BACKOFF_MS);
+        await this.#failOver(node, Object.assign(error, { attempts }));
+        if (Date.now() >= end) throw error;
       }
     }
+  }
+
+  async #failOver(node, error) {
+    if (!RETRYABLE.includes(error.code)) throw error;
+    if (this.#nodes[0] === node) this.#nodes.push(this.#nodes.shift());
+    await sleep(50 + Math.random() * 200);
   }
 }
 

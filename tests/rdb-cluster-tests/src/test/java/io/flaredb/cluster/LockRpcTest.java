@@ -26,6 +26,7 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.watch.WatchLimits;
+import io.grpc.Channel;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -302,7 +303,7 @@ class LockRpcTest {
     }
 
     private Future<AcquireLockResponse> enqueue(
-            ManagedChannel channel, AcquireLockRequest.Builder request) {
+            Channel channel, AcquireLockRequest.Builder request) {
         long before = waiters();
         Future<AcquireLockResponse> call =
                 FlareLockGrpc.newFutureStub(channel).acquire(request.build());
