@@ -69,7 +69,7 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -y -q --no-install-recommends binutils ca-certificates curl git jq openjdk-25-jdk \
-              patroni postgresql prometheus promtool python3-etcd
+              patroni postgresql prometheus promtool protobuf-compiler python3-etcd python3-grpcio python3-protobuf
       - uses: actions/checkout@v5
         with:
           persist-credentials: false

@@ -200,7 +200,7 @@ class OtherLanguagesIT {
             }
 
             assertThat(outputOf(start(interpreter, demo.toString(), endpoints)))
-                    .matches("get: Ada\nlocked with token \\d+\nvisits: 1\nwatch: user/1 = Ada\n");
+                    .matches("get: Ada\nlocked with token \\d+\nvisits: 1\nwatch: user/1 = Ada");
         }
     }
 
