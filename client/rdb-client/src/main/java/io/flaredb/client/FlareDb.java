@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -125,11 +126,12 @@ public interface FlareDb extends AutoCloseable {
      * serializable with other transactions and with plain CAS operations.
      *
      * <pre>{@code
-     * db.transaction(tx -> {
-     *     tx.put(to, tx.get(from).orElseThrow().value());
+     * Bytes moved = db.transaction(tx -> {
+     *     Bytes value = tx.get(from).orElseThrow().value();
+     *     tx.put(to, value);
      *     tx.delete(from);
-     *     return null;
-     * });
+     *     return value;
+     * }).value();
      * }</pre>
      *
      * <p>Concurrency control is optimistic (Kung and Robinson, 1981). If anything that the body has
@@ -154,6 +156,21 @@ public interface FlareDb extends AutoCloseable {
      *     WriteOutcome.Commit} or {@link WriteOutcome.NotApplied}.
      */
     <T extends @Nullable Object> Committed<T> transaction(Function<Transaction, T> body);
+
+    /**
+     * Like {@link #transaction}, for a body that returns nothing. As an overload, it would make
+     * most lambdas ambiguous.
+     *
+     * @return the commit timestamp
+     */
+    default long runTransaction(Consumer<Transaction> body) {
+        return transaction(
+                        tx -> {
+                            body.accept(tx);
+                            return true;
+                        })
+                .timestamp();
+    }
 
     /**
      * Like {@link #transaction}, but does not block. The body starts on the client's executor, and

@@ -14,10 +14,10 @@ import java.util.Optional;
  * One run of a transaction's body. It reads CAS keys in any regions, and sees its own writes. A
  * value that it has written has version 0, because the commit assigns the versions.
  *
- * <p>A transaction may get, put and delete 10,000 keys, with 16 MiB of keys and written values. It
- * may make 1,000 scans that read 100,000 entries in total. The call that exceeds a limit throws
- * {@link io.flaredb.client.InvalidRequestException}, as does any call after the body has returned.
- * Reads fail like those of {@link io.flaredb.client.CasKv}. Thread-safe.
+ * <p>A transaction may get and write 10,000 keys, with 16 MiB of keys and written values. It may
+ * make 1,000 scans that read 100,000 entries in total. The call that exceeds a limit throws {@link
+ * io.flaredb.client.InvalidRequestException}, as does any call after the body has returned. Reads
+ * fail like those of {@link io.flaredb.client.CasKv}. Thread-safe.
  *
  * @see io.flaredb.client.FlareDb#transaction
  */

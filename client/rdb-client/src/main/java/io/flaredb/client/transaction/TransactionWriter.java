@@ -19,6 +19,27 @@ public interface TransactionWriter {
      */
     void put(Bytes key, Bytes value, Expiry expiry);
 
+    /**
+     * Adds to a counter without reading it, so other writes of the counter cause no conflict. The
+     * format is that of {@link io.flaredb.client.CasKv#increment}, and a key that does not exist
+     * counts as 0.
+     *
+     * <p>A later get or scan in this transaction sees the sum, and conflicts like any read. A later
+     * put or delete replaces the increment. If the value is not an integer, or the sum of the
+     * deltas or the result overflows, the transaction fails with {@link
+     * io.flaredb.client.InvalidRequestException} and writes nothing.
+     */
+    default void increment(Bytes key, long delta) {
+        increment(key, delta, Expiry.keep());
+    }
+
+    /**
+     * Like {@link #increment(Bytes, long)}, but also sets or clears the key's expiry. Such
+     * increments of one key commit one after another, as do those whose delta exceeds an {@code
+     * int}.
+     */
+    void increment(Bytes key, long delta, Expiry expiry);
+
     /** Deletes a key if it exists. */
     void delete(Bytes key);
 }

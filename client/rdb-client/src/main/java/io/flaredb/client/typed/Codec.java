@@ -1,11 +1,10 @@
 package io.flaredb.client.typed;
 
-import com.google.common.primitives.Longs;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.internal.CounterFormat;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.text.StrictUtf8;
-import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
 /**
@@ -77,12 +76,10 @@ public interface Codec<V> {
     }
 
     private static long decodeLong(byte[] bytes) {
-        String text = new String(bytes, StandardCharsets.US_ASCII);
-        Long value = Longs.tryParse(text);
-        if (value == null || !value.toString().equals(text)) {
-            throw new IllegalArgumentException(
-                    Bytes.wrap(bytes) + " is not a decimal 64-bit integer such as 7 or -12");
-        }
-        return value;
+        return CounterFormat.parse(Bytes.wrap(bytes))
+                .orElseThrow(() ->
+                        new IllegalArgumentException(
+                                Bytes.wrap(bytes)
+                                        + " is not a decimal 64-bit integer such as 7 or -12"));
     }
 }

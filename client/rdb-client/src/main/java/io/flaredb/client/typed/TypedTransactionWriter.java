@@ -29,6 +29,19 @@ public abstract sealed class TypedTransactionWriter<V>
         tx.put(mapper.encodeKey(key), mapper.encode(key, value), expiry);
     }
 
+    /**
+     * Adds to a counter without a conflict. See {@link TransactionWriter#increment}. Requires
+     * {@link Codec#LONG}.
+     */
+    public void increment(String key, long delta) {
+        increment(key, delta, Expiry.keep());
+    }
+
+    /** Like {@link #increment(String, long)}, but also sets or clears the key's expiry. */
+    public void increment(String key, long delta, Expiry expiry) {
+        tx.increment(mapper.encodeCounterKey(key), delta, expiry);
+    }
+
     /** Deletes a key if it exists. */
     public void delete(String key) {
         tx.delete(mapper.encodeKey(key));

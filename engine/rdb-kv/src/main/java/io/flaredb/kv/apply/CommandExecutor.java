@@ -2,6 +2,7 @@ package io.flaredb.kv.apply;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.internal.CounterFormat;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.extension.ExtensionExecutors;
@@ -22,7 +23,6 @@ import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionVariable;
-import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.SortedMap;
@@ -36,7 +36,12 @@ import org.jspecify.annotations.Nullable;
 final class CommandExecutor {
     private static final CommandResult WRITTEN = new CommandResult.Written();
     private static final CommandResult ABSENT = new CommandResult.Conflict(0, null);
-    private static final int MAX_INTEGER_BYTES = Long.toString(Long.MIN_VALUE).length();
+
+    /**
+     * Transactions may increment a counter concurrently while its magnitude is below this. Their
+     * deltas have 32 bits, so an overflow would take 2^31 prepared transactions.
+     */
+    private static final long MAX_SHARED_COUNTER = 1L << 62;
 
     /** The approximate heap size of an event, in addition to its key. */
     private static final int EVENT_OVERHEAD_BYTES = 128;
@@ -234,6 +239,11 @@ final class CommandExecutor {
             if (transactions.blocksCommand(footprint) || transactions.part(command.id()) != null) {
                 throw new BlockedException();
             }
+            for (CasStep step : command.batch().steps()) {
+                if (step instanceof CasStep.Increment add && !canIncrement(add)) {
+                    return new CommandResult.IncrementFailed(add.key());
+                }
+            }
             transactions.add(new PreparedPart(command, outcome.versions(), footprint));
         }
         return command.reportsVersions()
@@ -242,6 +252,19 @@ final class CommandExecutor {
                         command.keys().stream().map(key -> batch.getHeader(key).version()).toList(),
                         outcome.versions())
                 : new CommandResult.Prepared(outcome.applied(), List.of(), List.of());
+    }
+
+    /** Returns whether an increment will succeed, whichever of the prepared ones commit first. */
+    private boolean canIncrement(CasStep.Increment step) {
+        OptionalLong current = readCounter(step.key());
+        if (current.isEmpty()) {
+            return false;
+        }
+        long value = current.getAsLong();
+        if ((value >= MAX_SHARED_COUNTER || value <= -MAX_SHARED_COUNTER) && isLocked(step.key())) {
+            throw new BlockedException();
+        }
+        return !CounterFormat.overflows(value, step.delta());
     }
 
     private CommandResult decide(long index, Command.Decide decision) {
@@ -311,38 +334,25 @@ final class CommandExecutor {
      * Otherwise a delayed duplicate could succeed after the client has received the failure.
      */
     private CommandResult increment(long index, Bytes key, long delta, ExpiryChange expiry) {
-        if (batch.getHeader(key).isLarge()) {
+        OptionalLong current = readCounter(key);
+        if (current.isEmpty()) {
             return new CommandResult.NotAnInteger();
         }
-        CasValue current = batch.getVersioned(key);
-        OptionalLong parsed = current == null ? OptionalLong.of(0) : parseInteger(current.value());
-        if (parsed.isEmpty()) {
-            return new CommandResult.NotAnInteger();
+        if (CounterFormat.overflows(current.getAsLong(), delta)) {
+            return new CommandResult.Overflow(current.getAsLong());
         }
-        long sum;
-        try {
-            sum = Math.addExact(parsed.getAsLong(), delta);
-        } catch (ArithmeticException e) {
-            return new CommandResult.Overflow(parsed.getAsLong());
-        }
-        Bytes value = Bytes.utf8(Long.toString(sum));
-        return new CommandResult.Incremented(put(index, key, value, expiry), sum);
+        long sum = current.getAsLong() + delta;
+        return new CommandResult.Incremented(
+                put(index, key, CounterFormat.format(sum), expiry), sum);
     }
 
-    /** Accepts only the text that {@link Long#toString(long)} produces. */
-    private static OptionalLong parseInteger(Bytes value) {
-        if (value.size() > MAX_INTEGER_BYTES) {
+    /** Returns 0 for an absent key, and an empty result if the value is not an integer. */
+    private OptionalLong readCounter(Bytes key) {
+        if (batch.getHeader(key).isLarge()) {
             return OptionalLong.empty();
         }
-        String text = new String(value.unsafeArray(), StandardCharsets.US_ASCII);
-        try {
-            long number = Long.parseLong(text);
-            return Long.toString(number).equals(text)
-                    ? OptionalLong.of(number)
-                    : OptionalLong.empty();
-        } catch (NumberFormatException e) {
-            return OptionalLong.empty();
-        }
+        CasValue current = batch.getVersioned(key);
+        return current == null ? OptionalLong.of(0) : CounterFormat.parse(current.value());
     }
 
     private CommandResult executeCasBatch(long index, List<CasStep> steps) {
@@ -364,6 +374,8 @@ final class CommandExecutor {
                                 step.key(),
                                 batch.putEvaluated(write, versions.get(i)),
                                 write.value());
+                case CasStep.Increment add ->
+                        increment(index, add.key(), add.delta(), add.expiry());
                 case CasStep.Delete unused -> delete(index, step.key());
                 case CasStep.Remove unused -> delete(index, step.key());
                 case CasStep.Check unused -> {}

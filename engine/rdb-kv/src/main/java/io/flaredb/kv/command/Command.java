@@ -47,8 +47,7 @@ public sealed interface Command {
             case CompareAndDelete unused -> false;
             case CasDelete unused -> false;
             case CasDeleteRange unused -> false;
-            case CasBatch(List<CasStep> steps) ->
-                    steps.stream().anyMatch(CasStep.Write.class::isInstance);
+            case CasBatch(List<CasStep> steps) -> steps.stream().anyMatch(CasStep::addsVersion);
         };
     }
 
@@ -285,7 +284,8 @@ public sealed interface Command {
 
     /**
      * Compares the versions of a transaction's keys in this region, locks the keys and ranges, and
-     * stores the writes as intents. The result is {@link CommandResult.Prepared}.
+     * stores the writes as intents. The result is {@link CommandResult.Prepared} or {@link
+     * CommandResult.IncrementFailed}.
      *
      * @param id identifies one attempt to commit
      * @param anchor the transaction's lowest key or range start, whose region decides it

@@ -25,8 +25,9 @@ import java.util.List;
  * compare-and-swap    [u8 4][expiry][u64 expected version][u16 key size][key][value]
  * compare-and-delete  [u8 5][u64 expected version][key]
  * CAS batch           [u8 8][u32 count] count x [u8 step][u64 expected version][u16 key size][key]
- *                       step 1: swap; 2: delete; 3: check; 4: put; 5: remove
- *                       a put or remove has no expected version
+ *                       step 1: swap; 2: delete; 3: check; 4: put; 5: remove; 6: increment
+ *                       a put, remove or increment has no expected version
+ *                       an increment is followed by [i64 delta][expiry]
  *                       a swap or put is followed by [u32 value size][value][expiry]
  * raw delete range    [u8 13][u16 start size][start][u16 end size][end]
  * CAS delete range    [u8 14][u16 start size][start][u16 end size][end]
@@ -64,6 +65,7 @@ final class CommandCodec {
     private static final byte STEP_CHECK = 3;
     private static final byte STEP_PUT = 4;
     private static final byte STEP_REMOVE = 5;
+    private static final byte STEP_INCREMENT = 6;
 
     private static final byte EXPIRY_KEEP = 0;
     private static final byte EXPIRY_CLEAR = 1;
@@ -275,6 +277,7 @@ final class CommandCodec {
             case CasStep.Swap unused -> STEP_SWAP;
             case CasStep.Put unused -> STEP_PUT;
             case CasStep.Remove unused -> STEP_REMOVE;
+            case CasStep.Increment unused -> STEP_INCREMENT;
             case CasStep.Delete unused -> STEP_DELETE;
             case CasStep.Check unused -> STEP_CHECK;
         };
@@ -298,6 +301,8 @@ final class CommandCodec {
         int size = 1 + keySize(step.key()) + (step instanceof CasStep.Conditional ? Long.BYTES : 0);
         if (step instanceof CasStep.Write write) {
             size += Integer.BYTES + write.value().size() + expirySize(write.expiry());
+        } else if (step instanceof CasStep.Increment) {
+            size += Long.BYTES + expirySize(step.expiry());
         }
         return size;
     }
@@ -311,6 +316,8 @@ final class CommandCodec {
         if (step instanceof CasStep.Write write) {
             putValue(out, write.value());
             putExpiry(out, write.expiry());
+        } else if (step instanceof CasStep.Increment add) {
+            putExpiry(out.putLong(add.delta()), add.expiry());
         }
     }
 
@@ -340,7 +347,10 @@ final class CommandCodec {
         List<CasStep> steps = new ArrayList<>();
         for (int i = 0; i < count; i++) {
             byte tag = in.get();
-            long expected = tag == STEP_PUT || tag == STEP_REMOVE ? 0 : in.getLong();
+            long expected =
+                    tag == STEP_PUT || tag == STEP_REMOVE || tag == STEP_INCREMENT
+                            ? 0
+                            : in.getLong();
             Bytes key = getKey(in);
             steps.add(
                     switch (tag) {
@@ -351,6 +361,8 @@ final class CommandCodec {
                                 new CasStep.Put(key, getBytes(in, in.getInt()), getExpiry(in));
                         case STEP_DELETE -> new CasStep.Delete(key, expected);
                         case STEP_REMOVE -> new CasStep.Remove(key);
+                        case STEP_INCREMENT ->
+                                new CasStep.Increment(key, in.getLong(), getExpiry(in));
                         case STEP_CHECK -> new CasStep.Check(key, expected);
                         default -> throw unknownTag("a CAS batch step in the Raft log", tag);
                     });

@@ -157,6 +157,11 @@ public sealed interface CommandResult {
     record Aborted() implements TransactionResult {}
 
     /**
+     * A transaction increments a value that is not an integer or would overflow. Nothing changed.
+     */
+    record IncrementFailed(Bytes key) implements TransactionResult {}
+
+    /**
      * The result of a {@link Command.Extension}.
      *
      * @param retained is stored for deduplication, so it must be small

@@ -33,6 +33,7 @@ import java.util.stream.Stream;
  * 17 committed      [u8 17][timestamp u64]
  * 18 aborted        [u8 18]
  * 19 opaque         [u8 19][retained bytes]
+ * 20 bad increment  [u8 20][key]
  * </pre>
  */
 public final class ResultCodec {
@@ -55,6 +56,7 @@ public final class ResultCodec {
     private static final byte COMMITTED = 17;
     private static final byte ABORTED = 18;
     private static final byte OPAQUE = 19;
+    private static final byte INCREMENT_FAILED = 20;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -98,6 +100,7 @@ public final class ResultCodec {
                                     .toList());
             case CommandResult.Committed(long timestamp) -> of(COMMITTED, List.of(timestamp));
             case CommandResult.Aborted unused -> of(ABORTED, List.of());
+            case CommandResult.IncrementFailed(Bytes key) -> of(INCREMENT_FAILED, key);
             case CommandResult.Opaque opaque -> of(OPAQUE, opaque.retained());
         };
     }
@@ -155,6 +158,9 @@ public final class ResultCodec {
         }
         if (stored.length > 0 && stored[0] == OPAQUE) {
             return new CommandResult.Opaque(Bytes.wrap(stored).slice(1), Bytes.EMPTY);
+        }
+        if (stored.length > 1 && stored[0] == INCREMENT_FAILED) {
+            return new CommandResult.IncrementFailed(Bytes.wrap(stored).slice(1));
         }
         if (stored.length % Long.BYTES != 1) {
             throw corrupt();

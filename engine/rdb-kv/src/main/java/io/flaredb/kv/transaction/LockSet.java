@@ -3,6 +3,7 @@ package io.flaredb.kv.transaction;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.mutation.KeyRangeSet;
+import java.util.HashMap;
 import java.util.IdentityHashMap;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -12,7 +13,8 @@ import java.util.TreeMap;
 public final class LockSet {
     // The number of footprints that contain each key.
     private final NavigableMap<Bytes, Integer> shared = new TreeMap<>();
-    private final NavigableMap<Bytes, Integer> exclusive = new TreeMap<>();
+    private final NavigableMap<Bytes, Integer> written = new TreeMap<>();
+    private final Map<Bytes, Integer> incremented = new HashMap<>(); // also counted as written
     private final IdentityHashMap<Footprint, KeyRangeSet> ranges = new IdentityHashMap<>();
 
     public void add(Footprint footprint) {
@@ -32,7 +34,8 @@ public final class LockSet {
 
     private void count(Footprint footprint, int change) {
         footprint.readKeys().forEach(key -> count(shared, key, change));
-        footprint.writtenKeys().forEach(key -> count(exclusive, key, change));
+        footprint.writtenKeys().forEach(key -> count(written, key, change));
+        footprint.incrementedKeys().forEach(key -> count(incremented, key, change));
     }
 
     private static void count(Map<Bytes, Integer> counts, Bytes key, int change) {
@@ -43,18 +46,23 @@ public final class LockSet {
 
     void clear() {
         shared.clear();
-        exclusive.clear();
+        written.clear();
+        incremented.clear();
         ranges.clear();
     }
 
     public boolean conflictsWith(Footprint other) {
         for (Bytes key : other.readKeys()) {
-            if (conflicts(key, false)) {
+            if (written.containsKey(key) || conflictsWithRange(key, false)) {
                 return true;
             }
         }
         for (Bytes key : other.writtenKeys()) {
-            if (conflicts(key, true)) {
+            int compatible =
+                    other.incrementedKeys().contains(key) ? incremented.getOrDefault(key, 0) : 0;
+            if (written.getOrDefault(key, 0) > compatible
+                    || shared.containsKey(key)
+                    || conflictsWithRange(key, true)) {
                 return true;
             }
         }
@@ -66,18 +74,16 @@ public final class LockSet {
         return false;
     }
 
-    private boolean conflicts(Bytes key, boolean writes) {
-        return exclusive.containsKey(key)
-                || (writes && shared.containsKey(key))
-                || (!ranges.isEmpty()
-                        && ranges.entrySet().stream()
-                                .anyMatch(held ->
-                                        (writes || held.getKey().writesRanges())
-                                                && held.getValue().contains(key)));
+    private boolean conflictsWithRange(Bytes key, boolean writes) {
+        return !ranges.isEmpty()
+                && ranges.entrySet().stream()
+                        .anyMatch(held ->
+                                (writes || held.getKey().writesRanges())
+                                        && held.getValue().contains(key));
     }
 
     private boolean conflicts(KeyRange range, boolean writes) {
-        return hasKeyIn(exclusive, range)
+        return hasKeyIn(written, range)
                 || (writes && hasKeyIn(shared, range))
                 || ranges.keySet().stream()
                         .filter(held -> writes || held.writesRanges())

@@ -107,6 +107,7 @@ final class ModelStore {
         List<Long> after = new ArrayList<>();
         for (CasStep step : steps) {
             switch (step) {
+                case CasStep.Increment unused -> throw new AssertionError("not modelled: " + step);
                 case CasStep.Remove unused -> throw new AssertionError("not modelled: " + step);
                 case CasStep.Write write ->
                         after.add(write(write.key(), version(write.key()), write.value(), floor));

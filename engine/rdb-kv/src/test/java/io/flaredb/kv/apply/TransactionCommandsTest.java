@@ -105,6 +105,60 @@ class TransactionCommandsTest extends StateMachineFixture {
         assertThat(log(new Command.RawPut(A, A))).isNotEqualTo(BLOCKED);
     }
 
+    private static Command increment(UUID id, long delta) {
+        return prepare(id, new CasStep.Increment(A, delta, ExpiryChange.KEEP));
+    }
+
+    @Test
+    void preparedIncrementsShareTheirKeyAndCommitInAnyOrder() {
+        UUID aborted = new UUID(0, 3);
+        apply(increment(FIRST, 1));
+        apply(increment(SECOND, 10));
+        apply(increment(aborted, 100));
+        reopen();
+        apply(new Command.Finish(SECOND, true));
+        apply(new Command.Finish(aborted, false));
+        assertThat(table().blocks(Footprint.reading(List.of(A)))).isTrue();
+        apply(COMMIT);
+
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(2, Bytes.utf8("11")));
+        assertThat(table().hasLocks()).isFalse();
+    }
+
+    @Test
+    void incrementAndEveryOtherAccessExcludeEachOther() {
+        for (Command other :
+                List.of(
+                        prepare(SECOND, put(A)),
+                        prepare(SECOND, new CasStep.Check(A, 0)),
+                        lock(SECOND, KeyRange.ALL),
+                        increment(SECOND, 1L << 31),
+                        prepare(SECOND, new CasStep.Increment(A, 1, ExpiryChange.CLEAR)))) {
+            apply(increment(FIRST, 1));
+            assertThat(log(other)).isEqualTo(BLOCKED);
+            assertThat(log(new Command.CasIncrement(A, 1))).isEqualTo(BLOCKED);
+            apply(new Command.Finish(FIRST, false));
+            apply(other);
+            assertThat(log(increment(FIRST, 1))).isEqualTo(BLOCKED);
+            apply(new Command.Finish(SECOND, false));
+        }
+    }
+
+    @Test
+    void preparedIncrementsCannotOverflowTogether() {
+        for (long delta : new long[] {1, -1}) {
+            long limit = delta > 0 ? Long.MAX_VALUE : Long.MIN_VALUE;
+            apply(new Command.CasPut(A, Bytes.utf8(Long.toString(limit - delta))));
+            apply(increment(FIRST, delta));
+            assertThat(log(increment(SECOND, delta))).isEqualTo(BLOCKED);
+            apply(new Command.Finish(FIRST, true));
+
+            assertThat(apply(increment(SECOND, delta)))
+                    .isEqualTo(new CommandResult.IncrementFailed(A));
+            assertThat(table().hasLocks()).isFalse();
+        }
+    }
+
     @Test
     void rangeLockAndWritesInTheRangeExcludeEachOther() {
         apply(lock(FIRST, new KeyRange(A, B)));

@@ -104,6 +104,7 @@ class VersionRulesTest {
 
         private static Command single(CasStep step) {
             return switch (step) {
+                case CasStep.Increment unused -> throw new AssertionError("not modelled: " + step);
                 case CasStep.Remove unused -> throw new AssertionError("not generated: " + step);
                 case CasStep.Swap(var key, var expected, var value, var unused) ->
                         new Command.CompareAndSwap(key, expected, value);

@@ -77,6 +77,12 @@ class RaftCommandCodecTest {
                 new RaftCommand.Write(
                         new Command.CasIncrement(KEY, 1, new ExpiryChange.After(5, true))),
                 new RaftCommand.Write(new Command.CasDelete(KEY)),
+                new RaftCommand.Write(
+                        new Command.CasBatch(
+                                List.of(new CasStep.Increment(KEY, -7, ExpiryChange.CLEAR)))),
+                new RaftCommand.Write(
+                        new Command.Decide(
+                                new UUID(1, 2), new CommandResult.IncrementFailed(KEY), List.of())),
                 new RaftCommand.Write(new Command.CasExpire(KEY, new ExpiryChange.After(5))),
                 new RaftCommand.Write(
                         new Command.CompareAndSwap(KEY, 1, KEY, new ExpiryChange.Attach(LEASE))),

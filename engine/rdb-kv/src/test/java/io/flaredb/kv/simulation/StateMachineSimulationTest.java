@@ -22,7 +22,7 @@ class StateMachineSimulationTest {
     private static final String SEEDS = "flaredb.simulation.seeds";
 
     /** Few seeds reach every rare state. A change of the scripts may require another one. */
-    private static final long FIXED_SEED = 65;
+    private static final long FIXED_SEED = 5;
 
     private static final long FIRST_SEED = Long.getLong(SEED, FIXED_SEED);
     private static final int MIN_SEEDS_FOR_COVERAGE = 30;

@@ -11,6 +11,7 @@ import io.flaredb.kv.transaction.PreparedPart;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -73,6 +74,9 @@ final class TransferScript {
     }
 
     private CasStep credit(Bytes key, long amount) {
+        if (choose.oneIn(2)) {
+            return new CasStep.Increment(key, amount, ExpiryChange.KEEP);
+        }
         return new CasStep.Swap(
                 key, model.version(key), KeySpaceModel.encode(model.storedValue(key) + amount));
     }

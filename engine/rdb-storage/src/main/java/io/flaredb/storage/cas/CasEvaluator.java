@@ -210,6 +210,8 @@ public final class CasEvaluator {
                     switch (steps.get(i)) {
                         case CasStep.Write write ->
                                 nextVersion(write.key(), current.get(i).version());
+                        case CasStep.Increment add ->
+                                nextVersion(add.key(), current.get(i).version());
                         case CasStep.Delete unused -> 0L;
                         case CasStep.Remove unused -> 0L;
                         case CasStep.Check check -> check.expectedVersion();

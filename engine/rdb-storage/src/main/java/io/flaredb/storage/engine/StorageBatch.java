@@ -313,6 +313,7 @@ public final class StorageBatch implements AutoCloseable {
         for (CasStep step : steps) {
             switch (step) {
                 case CasStep.Write write -> checkEntry(write.key(), write.value());
+                case CasStep.Increment unused -> checkKey(step.key());
                 case CasStep.Delete unused -> checkKey(step.key());
                 case CasStep.Remove unused -> checkKey(step.key());
                 case CasStep.Check unused -> checkKey(step.key());

@@ -67,6 +67,10 @@ public final class KvRequestValidator {
 
     public static List<CasStep> casOperations(List<CasOperation> operations) {
         rejectIfPresent(SizeLimits.casBatchProblem(operations.size(), sizeOf(operations)));
+        if (operations.stream().anyMatch(CasOperation::hasIncrement)) {
+            throw new IllegalArgumentException(
+                    "a CAS batch cannot contain an increment; use Commit");
+        }
         return steps(operations);
     }
 
@@ -122,13 +126,16 @@ public final class KvRequestValidator {
             if (operation.hasExpiry()
                     && (operation.hasDelete() || operation.hasRemove() || operation.hasCheck())) {
                 throw new IllegalArgumentException(
-                        "the delete or check of key %s has an expiry; set it only on a swap or put"
+                        "the delete or check of key %s has an expiry; set it only on a swap, put or increment"
                                 .formatted(key));
             }
-            if (operation.hasPut() && expected != 0) {
+            if ((operation.hasPut() || operation.hasIncrement()) && expected != 0) {
                 throw new IllegalArgumentException(
-                        "the put of key %s expects version %s; use a swap to compare versions"
-                                .formatted(key, Long.toUnsignedString(expected)));
+                        "the %s of key %s expects version %s; use a swap to compare versions"
+                                .formatted(
+                                        operation.hasPut() ? "put" : "increment",
+                                        key,
+                                        Long.toUnsignedString(expected)));
             }
             if (operation.hasRemove() && expected != 0) {
                 throw new IllegalArgumentException(
@@ -141,6 +148,8 @@ public final class KvRequestValidator {
                                 new CasStep.Swap(key, expected, value(operation.getSwap()), expiry);
                         case DELETE -> new CasStep.Delete(key, expected);
                         case REMOVE -> new CasStep.Remove(key);
+                        case INCREMENT ->
+                                new CasStep.Increment(key, operation.getIncrement(), expiry);
                         case CHECK -> new CasStep.Check(key, expected);
                         case PUT -> new CasStep.Put(key, value(operation.getPut()), expiry);
                         case CHANGE_NOT_SET ->

@@ -218,6 +218,8 @@ public final class ResponseMapper {
             response.setTimestamp(timestamp);
         } else if (result instanceof CommandResult.Aborted) {
             response.setConflict(NotApplied.getDefaultInstance());
+        } else if (result instanceof CommandResult.IncrementFailed(Bytes key)) {
+            response.setIncrementFailed(wrap(key));
         } else if (result instanceof CommandResult.LeaseEnded) {
             response.setLeaseEnded(LEASE_ENDED);
         } else {
@@ -340,6 +342,7 @@ public final class ResponseMapper {
                     response.setNotApplied(NotApplied.getDefaultInstance());
             case CommandResult.Committed unused -> response.setCommit(commit(result));
             case CommandResult.Aborted unused -> response.setCommit(commit(result));
+            case CommandResult.IncrementFailed unused -> response.setCommit(commit(result));
             case CommandResult.LeasesRenewed unused -> throw reusedRequestId(result);
             case CommandResult.Prepared unused -> throw reusedRequestId(result);
             case CommandResult.Opaque unused -> throw reusedRequestId(result);

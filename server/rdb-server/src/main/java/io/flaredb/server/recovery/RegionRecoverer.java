@@ -244,7 +244,7 @@ public final class RegionRecoverer {
         return switch (command) {
             case Command.CasWrite write -> Stream.of(write.key());
             case Command.CasBatch(var steps) ->
-                    steps.stream().filter(CasStep.Write.class::isInstance).map(CasStep::key);
+                    steps.stream().filter(CasStep::addsVersion).map(CasStep::key);
             case Command.Prepare prepare -> casKeysWrittenBy(prepare.batch());
             case Command.CompareAndDelete unused -> Stream.empty();
             case Command.CasDelete unused -> Stream.empty();

@@ -102,6 +102,7 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
             case CasStep.Check unused -> KeyAccess.READ;
             case CasStep.Put unused -> KeyAccess.WRITE;
             case CasStep.Remove unused -> KeyAccess.WRITE;
+            case CasStep.Increment unused -> KeyAccess.READ_WRITE; // a failure reveals the value
             case CasStep.Swap unused -> KeyAccess.READ_WRITE;
             case CasStep.Delete unused -> KeyAccess.READ_WRITE;
         };

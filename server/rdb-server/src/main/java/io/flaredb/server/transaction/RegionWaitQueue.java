@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
@@ -132,7 +133,7 @@ final class RegionWaitQueue {
     }
 
     private Rank youngestContender(Footprint read) {
-        Footprint write = new Footprint(List.of(), read.readKeys(), read.ranges(), true);
+        Footprint write = new Footprint(List.of(), read.readKeys(), Set.of(), read.ranges(), true);
         LockSet written = new LockSet();
         written.add(write);
         List<Rank> ranks = new ArrayList<>(reservations.ranksAgainst(write));

@@ -15,7 +15,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A region's response to a prepare.
  *
- * @param result {@link CommandResult.Prepared} or {@link CommandResult.LeaseEnded}
+ * @param result {@link CommandResult.Prepared}, {@link CommandResult.LeaseEnded} or {@link
+ *     CommandResult.IncrementFailed}
  * @param scanDigest the digest of the ranges that the region has locked
  */
 public record Vote(CommandResult result, long scanDigest) {

@@ -174,6 +174,11 @@ class KvOperationsTest {
     }
 
     @Test
+    void batchRejectsAnIncrement() {
+        assertInvalid(() -> casBatch(operation("f").setIncrement(1)), "use Commit");
+    }
+
+    @Test
     void duplicateIncrementReturnsOriginalResultEvenIfItFailed() {
         assertDuplicateReturnsOriginal("40", 1, CasIncrementResponse.ResultCase.INCREMENTED);
         assertDuplicateReturnsOriginal("x", 2, CasIncrementResponse.ResultCase.NOT_AN_INTEGER);
@@ -441,7 +446,7 @@ class KvOperationsTest {
                 () -> casBatch(operation("c").setPut(value).setExpectedVersion(1)), "use a swap");
         CasOperation.Builder delete = operation("c").setExpectedVersion(1).setExpiry(NO_EXPIRY);
         delete.getDeleteBuilder();
-        assertInvalid(() -> casBatch(delete), "only on a swap or put");
+        assertInvalid(() -> casBatch(delete), "only on a swap, put or increment");
 
         assertThat(casBatchGet("c").getEntriesList()).containsExactly(entry("c", 1, "c"));
     }

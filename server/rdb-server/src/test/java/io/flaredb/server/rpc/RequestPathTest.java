@@ -237,6 +237,23 @@ class RequestPathTest {
     }
 
     @Test
+    void incrementInACommitNeedsBothPermissions() {
+        var commit =
+                CommitRequest.newBuilder()
+                        .setContext(store.context())
+                        .addOperations(CasOperation.newBuilder().setKey(SECRET).setIncrement(1))
+                        .build();
+        for (Permission one : List.of(Permission.PERMISSION_READ, Permission.PERMISSION_WRITE)) {
+            grantOnly(SECRET, one);
+            assertThat(isAllowed(Transport.UNARY, KvMethod.COMMIT, commit)).isFalse();
+        }
+        grantOnly(SECRET, Permission.PERMISSION_READ, Permission.PERMISSION_WRITE);
+        call(Transport.UNARY, KvMethod.CAS_PUT, requestThatAccessesSecret(KvMethod.CAS_PUT));
+        assertThat(call(Transport.UNARY, KvMethod.COMMIT, commit).getIncrementFailed())
+                .isEqualTo(SECRET);
+    }
+
+    @Test
     void resolveWriteRevealsNoValueWithoutReadPermission() {
         var increment = requestThatAccessesSecret(KvMethod.CAS_INCREMENT);
         var resolve =

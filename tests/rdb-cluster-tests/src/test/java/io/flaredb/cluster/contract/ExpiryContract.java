@@ -131,12 +131,11 @@ abstract class ExpiryContract {
     @Test
     void transactionCreatesAKeyOnlyWithItsFirstPutOrAfterADelete() {
         cas.put(KEY, VALUE);
-        db.transaction(tx -> {
+        db.runTransaction(tx -> {
             tx.delete(KEY);
             tx.put(KEY, VALUE, Expiry.afterIfCreated(HOUR));
             tx.put(NEIGHBOR, VALUE);
             tx.put(NEIGHBOR, VALUE, Expiry.afterIfCreated(HOUR));
-            return true;
         });
         assertThat(read().ttl()).isPresent();
         assertThat(cas.get(NEIGHBOR).orElseThrow().ttl()).isEmpty();
@@ -397,11 +396,11 @@ abstract class ExpiryContract {
                 expiry -> cas.put(KEY, version(), VALUE, expiry),
                 expiry -> cas.put(KEY, VALUE, expiry),
                 expiry ->
-                        db.transaction(tx -> {
+                        db.runTransaction(tx -> {
                             tx.put(KEY, VALUE, expiry);
-                            return true;
                         }),
                 expiry -> cas.increment(KEY, 1, expiry),
+                expiry -> db.runTransaction(tx -> tx.increment(KEY, 1, expiry)),
                 expiry -> cas.update(KEY, unused -> VALUE, expiry),
                 expiry -> cas.batch(List.of(CasOperation.swap(KEY, version(), VALUE, expiry))),
                 expiry -> cas.batch(List.of(CasOperation.put(KEY, VALUE, expiry))));

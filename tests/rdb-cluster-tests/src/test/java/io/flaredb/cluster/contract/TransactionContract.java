@@ -22,7 +22,9 @@ import io.flaredb.client.transaction.Transaction;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedEntry;
 import io.flaredb.client.typed.TypedKv;
+import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.cluster.LocalCluster;
 import io.flaredb.server.InitialRegions;
 import java.nio.file.Path;
@@ -30,6 +32,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -85,12 +88,7 @@ abstract class TransactionContract {
     }
 
     private long commit(Consumer<Transaction> body) {
-        return db.transaction(
-                        tx -> {
-                            body.accept(tx);
-                            return true;
-                        })
-                .timestamp();
+        return db.runTransaction(body);
     }
 
     /** Returns the number of runs if another write follows the first. */
@@ -111,6 +109,164 @@ abstract class TransactionContract {
 
     private static List<Bytes> keys(List<VersionedEntry> entries) {
         return entries.stream().map(VersionedEntry::key).toList();
+    }
+
+    private String stored(Bytes key) {
+        return db.cas().get(key).orElseThrow().value().utf8();
+    }
+
+    @Test
+    void incrementConflictsOnlyIfItsKeyIsAlsoRead() {
+        Runnable other = () -> db.cas().increment(Z, 10);
+        assertThat(
+                        runsWith(
+                                tx -> {
+                                    tx.get(A);
+                                    tx.increment(Z, 1);
+                                },
+                                other))
+                .isEqualTo(1);
+        assertThat(
+                        runsWith(
+                                tx -> {
+                                    tx.increment(Z, 1);
+                                    tx.get(Z);
+                                },
+                                other))
+                .isEqualTo(2);
+        assertThat(
+                        runsWith(
+                                tx -> {
+                                    tx.get(Z);
+                                    tx.increment(Z, 1);
+                                },
+                                other))
+                .isEqualTo(2);
+        assertThat(
+                        runsWith(
+                                tx -> {
+                                    tx.increment(Z, 1);
+                                    tx.scan(KeyRange.ALL);
+                                },
+                                other))
+                .isEqualTo(2);
+        assertThat(stored(Z)).isEqualTo("44");
+    }
+
+    @Test
+    void readsSeeTheIncrementsBeforeThem() {
+        TypedKv<Long> counters = db.typed("", Codec.LONG);
+        counters.put("a", 10L);
+        counters.put("z", 20L);
+        commit(tx -> {
+            var view = counters.in(tx);
+            List.of("a", "a", "m", "z").forEach(key -> view.increment(key, 1));
+            assertThat(keys(tx.scan(KeyRange.ALL, ScanOptions.DEFAULT.withKeysOnly(true))))
+                    .containsExactly(A, M, Z);
+            assertThat(view.scan(ScanOptions.DEFAULT.withLimit(2)))
+                    .extracting(TypedEntry::value)
+                    .containsExactly(12L, 1L);
+            assertThat(view.batchGet(List.of("z", "m")).values())
+                    .extracting(TypedEntry::value)
+                    .containsExactly(21L, 1L);
+        });
+        long seen =
+                db.transactionAsync(
+                                tx -> {
+                                    tx.increment(A, 1);
+                                    var read = counters.in(tx).get("a");
+                                    tx.increment(A, 100);
+                                    return read;
+                                })
+                        .join()
+                        .value()
+                        .orElseThrow()
+                        .value();
+
+        assertThat(seen).isEqualTo(13);
+        assertThat(counters.scan()).extracting(TypedEntry::value).containsExactly(113L, 1L, 21L);
+    }
+
+    @Test
+    void incrementsCombineWithPutsAndDeletes() {
+        List.of(A, M, Z)
+                .forEach(key -> db.cas().put(key, utf8("50"), Expiry.after(Duration.ofHours(1))));
+        commit(tx -> {
+            tx.put(A, utf8("7"));
+            tx.increment(A, 1);
+            tx.delete(M);
+            tx.increment(M, -2);
+            tx.increment(Z, 1);
+        });
+        assertThat(db.cas().scan(KeyRange.ALL))
+                .extracting(entry -> entry.value().utf8() + " " + entry.ttl().isPresent())
+                .containsExactly("8 true", "-2 false", "51 true");
+        commit(tx -> {
+            tx.increment(A, 1);
+            tx.put(A, A);
+            tx.increment(M, 1);
+            tx.delete(M);
+        });
+        assertThat(storedKeys()).containsExactly(A, Z);
+        assertThat(stored(A)).isEqualTo("a");
+    }
+
+    @Test
+    void failedIncrementWritesNothingInAnyRegion() {
+        for (String invalid : List.of("x", "01", Long.toString(Long.MAX_VALUE))) {
+            for (Bytes key : List.of(A, Z)) {
+                db.cas().deleteRange(KeyRange.ALL);
+                db.cas().put(key, utf8(invalid));
+                for (Consumer<Transaction> first :
+                        List.<Consumer<Transaction>>of(tx -> {}, tx -> tx.get(key))) {
+                    assertThatThrownBy(() ->
+                                    commit(tx -> {
+                                        first.accept(tx);
+                                        tx.put(M, M);
+                                        tx.increment(A, 1);
+                                        tx.increment(Z, 1);
+                                    }))
+                            .isInstanceOf(InvalidRequestException.class)
+                            .hasMessageContaining("cannot increment key " + key);
+                }
+                assertThat(storedKeys()).containsExactly(key);
+                assertThat(stored(key)).isEqualTo(invalid);
+            }
+        }
+    }
+
+    @Test
+    void concurrentIncrementsGiveWatchersEverySumAndStopAtTheLimit() throws InterruptedException {
+        for (long start : new long[] {0, Long.MAX_VALUE - 10}) {
+            long version = db.cas().put(Z, utf8(Long.toString(start)));
+            BlockingQueue<WatchEvent> events = new LinkedBlockingQueue<>();
+            try (Watch unused = db.watches().watch(Z, WatchOptions.DEFAULT, events::add)) {
+                var commits =
+                        IntStream.range(0, 20)
+                                .mapToObj(i ->
+                                        db.transactionAsync(
+                                                        tx -> {
+                                                            tx.put(utf8("a" + start + "/" + i), A);
+                                                            tx.increment(Z, 1);
+                                                            return CompletableFuture
+                                                                    .completedFuture(true);
+                                                        })
+                                                .handle((result, error) -> error))
+                                .toList();
+                int expected = start == 0 ? 20 : 10;
+                assertThat(commits.stream().map(CompletableFuture::join).filter(Objects::nonNull))
+                        .hasSize(20 - expected)
+                        .allSatisfy(error ->
+                                assertThat(error).hasMessageContaining("cannot increment"));
+                assertThat(db.cas().count(KeyRange.startingWith(utf8("a" + start))))
+                        .isEqualTo(expected);
+                for (int i = 1; i <= expected; i++) {
+                    var put = (WatchEvent.Put) events.take();
+                    assertThat(put.value().utf8()).isEqualTo(Long.toString(start + i));
+                    assertThat(put.version()).isEqualTo(version + i);
+                }
+            }
+        }
     }
 
     @Test

@@ -24,6 +24,7 @@ final class Coverage {
                     "PartRecovery COMMITTING",
                     "PartRecovery ABORTING",
                     "transaction COMMITTED",
+                    "increments committed",
                     "transaction rerouted",
                     "transaction has priority",
                     "update reserves its key",

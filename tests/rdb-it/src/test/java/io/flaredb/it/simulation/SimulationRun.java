@@ -47,6 +47,7 @@ final class SimulationRun {
         all.addAll(Collections.nCopies(2, SimulatedLeases::new));
         all.addAll(Collections.nCopies(2, SimulatedWatches::new));
         all.add(SimulatedRegisters::new);
+        all.add(SimulatedCounters::new);
         all.add(SimulatedExpiry::new);
         return all;
     }

@@ -67,6 +67,11 @@ public final class BlockingTransaction implements Transaction {
     }
 
     @Override
+    public void increment(Bytes key, long delta, Expiry expiry) {
+        async.increment(key, delta, expiry);
+    }
+
+    @Override
     public void delete(Bytes key) {
         async.delete(key);
     }

@@ -232,7 +232,7 @@ public final class KvMessageMapper {
     public static WriteOutcome toOutcome(CommitResponse response) {
         return switch (response.getResultCase()) {
             case TIMESTAMP -> new WriteOutcome.Commit(response.getTimestamp());
-            case CONFLICT, LEASE_ENDED -> new WriteOutcome.NotApplied();
+            case CONFLICT, LEASE_ENDED, INCREMENT_FAILED -> new WriteOutcome.NotApplied();
             case RESULT_NOT_SET -> throw missingResult();
         };
     }

@@ -58,13 +58,16 @@ public final class ConflictQueue {
             boolean isBlind =
                     request.getRangesCount() == 0
                             && request.getOperationsList().stream()
-                                    .allMatch(each -> each.hasPut() || each.hasRemove());
+                                    .allMatch(each ->
+                                            each.hasPut()
+                                                    || each.hasRemove()
+                                                    || each.hasIncrement());
             if (queued || isBlind) {
                 return true;
             }
             keys =
                     request.getOperationsList().stream()
-                            .filter(each -> !each.hasCheck())
+                            .filter(each -> !each.hasCheck() && !each.hasIncrement())
                             .map(each -> each.getKey())
                             .toList();
             return !isContended(keys);

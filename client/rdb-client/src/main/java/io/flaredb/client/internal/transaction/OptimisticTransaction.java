@@ -1,10 +1,10 @@
 package io.flaredb.client.internal.transaction;
 
 import com.google.common.collect.Lists;
-import com.google.common.collect.Maps;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.bytes.internal.CounterFormat;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
@@ -17,15 +17,17 @@ import io.flaredb.net.flow.Futures;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 
 /**
  * Implements one run of a transaction with plain linearizable reads, which it merges with the run's
@@ -45,6 +47,13 @@ record OptimisticTransaction(
     }
 
     @Override
+    public void increment(Bytes key, long delta, Expiry expiry) {
+        ArgumentValidator.checkKey(key);
+        ArgumentValidator.checkExpiry(expiry);
+        state.addIncrement(key, delta, expiry);
+    }
+
+    @Override
     public void delete(Bytes key) {
         ArgumentValidator.checkKey(key);
         state.addWrite(key, null, Expiry.none()); // a later put creates a permanent key
@@ -54,12 +63,12 @@ record OptimisticTransaction(
     public CompletableFuture<Optional<VersionedValue>> get(Bytes key) {
         return start(() -> {
             ArgumentValidator.checkKey(key);
-            var known = state.known(List.of(key));
-            return known.containsKey(key)
-                    ? CompletableFuture.completedFuture(known.get(key))
+            KeyState current = state.stateOf(key);
+            return current.isKnown()
+                    ? CompletableFuture.completedFuture(current.visible())
                     : priority.readerOf(List.of(key))
                             .read(key, deadline)
-                            .thenApply(value -> state.addRead(key, value));
+                            .thenApply(value -> state.addRead(current, value));
         });
     }
 
@@ -67,20 +76,24 @@ record OptimisticTransaction(
     public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
         return start(() -> {
             List<Bytes> wanted = List.copyOf(keys);
-            var known = state.known(wanted);
+            List<KeyState> states = wanted.stream().map(state::stateOf).toList();
             return priority.readerOf(wanted)
                     .readAll(
-                            wanted.stream().filter(key -> !known.containsKey(key)).toList(),
+                            states.stream()
+                                    .filter(each -> !each.isKnown())
+                                    .map(KeyState::key)
+                                    .toList(),
                             deadline)
                     .thenApply(stored -> {
                         Map<Bytes, VersionedValue> found = new LinkedHashMap<>();
-                        for (Bytes key : wanted) {
+                        for (KeyState each : states) {
                             var visible =
-                                    known.containsKey(key)
-                                            ? known.get(key)
+                                    each.isKnown()
+                                            ? each.visible()
                                             : state.addRead(
-                                                    key, Optional.ofNullable(stored.get(key)));
-                            visible.ifPresent(value -> found.put(key, value));
+                                                    each,
+                                                    Optional.ofNullable(stored.get(each.key())));
+                            visible.ifPresent(value -> found.put(each.key(), value));
                         }
                         return Collections.unmodifiableMap(found);
                     });
@@ -94,7 +107,11 @@ record OptimisticTransaction(
             if (range.isEmpty() || options.limit() == 0) {
                 return CompletableFuture.completedFuture(List.of());
             }
-            Set<Bytes> deleted = Maps.filterValues(written, Optional::isEmpty).keySet();
+            Set<Bytes> deleted =
+                    written.stream()
+                            .filter(KeyState::isDeleted)
+                            .map(KeyState::key)
+                            .collect(Collectors.toSet());
             return scanStored(
                             priority.readerOf(range),
                             partsOf(range, deleted, options),
@@ -158,25 +175,32 @@ record OptimisticTransaction(
     }
 
     private static List<VersionedEntry> merge(
-            List<VersionedEntry> stored,
-            Map<Bytes, Optional<VersionedValue>> written,
-            ScanOptions options) {
-        List<VersionedEntry> merged = new ArrayList<>(stored);
-        merged.removeIf(entry -> written.containsKey(entry.key()));
-        written.forEach((key, own) ->
-                own.ifPresent(put ->
-                        merged.add(
-                                new VersionedEntry(
-                                        key,
-                                        put.version(),
-                                        options.keysOnly() ? Bytes.EMPTY : put.value(),
-                                        put.ttl(),
-                                        put.lease()))));
-        Comparator<VersionedEntry> byKey = Comparator.comparing(VersionedEntry::key);
-        return merged.stream()
-                .sorted(options.reverse() ? byKey.reversed() : byKey)
-                .limit(options.limit())
-                .toList();
+            List<VersionedEntry> stored, List<KeyState> written, ScanOptions options) {
+        NavigableMap<Bytes, VersionedEntry> merged = new TreeMap<>();
+        stored.forEach(entry -> merged.put(entry.key(), entry));
+        for (KeyState own : written) {
+            Optional<VersionedValue> scanned =
+                    Optional.ofNullable(merged.remove(own.key()))
+                            .map(entry ->
+                                    new VersionedValue(
+                                            entry.version(),
+                                            options.keysOnly() ? CounterFormat.ZERO : entry.value(),
+                                            entry.ttl(),
+                                            entry.lease()));
+            (own.isKnown() ? own : own.withStored(scanned))
+                    .visible()
+                    .ifPresent(put ->
+                            merged.put(
+                                    own.key(),
+                                    new VersionedEntry(
+                                            own.key(),
+                                            put.version(),
+                                            options.keysOnly() ? Bytes.EMPTY : put.value(),
+                                            put.ttl(),
+                                            put.lease())));
+        }
+        return (options.reverse() ? merged.descendingMap() : merged)
+                .values().stream().limit(options.limit()).toList();
     }
 
     /** Returns the part of a range on which the result of a scan depends. */

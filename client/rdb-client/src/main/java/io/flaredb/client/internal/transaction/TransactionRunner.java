@@ -161,7 +161,13 @@ public final class TransactionRunner {
                                 ? CompletableFuture.completedFuture(
                                         new Committed<>(value, commit.timestamp()))
                                 : failIfConsistent(
-                                        state, ExpiryMapper.cannotAttach(), priority, deadline));
+                                        state, rejectionOf(response), priority, deadline));
+    }
+
+    private static FlareDbException rejectionOf(CommitResponse response) {
+        return response.hasIncrementFailed()
+                ? KeyState.cannotIncrement(KvMessageMapper.toBytes(response.getIncrementFailed()))
+                : ExpiryMapper.cannotAttach();
     }
 
     /**

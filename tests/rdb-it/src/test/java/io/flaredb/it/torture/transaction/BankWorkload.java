@@ -45,21 +45,23 @@ final class BankWorkload {
     }
 
     void openAccounts(FlareDb db) {
-        db.transaction(tx -> {
-            accounts.forEach(account -> add(tx, account, OPENING_BALANCE));
-            return true;
-        });
+        db.runTransaction(tx -> accounts.forEach(account -> add(tx, account, OPENING_BALANCE)));
     }
 
     void transfer(FlareDb db, RandomGenerator random) {
         Bytes from = accounts.get(random.nextInt(accounts.size()));
         Bytes to = accounts.get(random.nextInt(accounts.size()));
         long limit = random.nextLong(1, OPENING_BALANCE);
+        boolean increments = random.nextBoolean();
         Function<Transaction, Long> body =
                 tx -> {
                     long amount = Math.min(limit, balance(tx, from));
                     add(tx, from, -amount);
-                    add(tx, to, amount);
+                    if (increments && amount > 0) {
+                        tx.increment(to, amount);
+                    } else {
+                        add(tx, to, amount);
+                    }
                     return amount;
                 };
         executor.executeAndResolve(
