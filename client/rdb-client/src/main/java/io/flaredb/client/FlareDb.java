@@ -138,9 +138,9 @@ public interface FlareDb extends AutoCloseable {
      * read changes before the commit, the body runs again after a backoff, so it must have no other
      * side effects. The client's timeout covers all runs.
      *
-     * <p>The body writes only through {@code tx}. Any other write of keys through this client,
-     * including another transaction, fails with {@link InvalidRequestException}, and so does this
-     * transaction.
+     * <p>The body writes only through {@code tx}. Another transaction of this client, or a write
+     * through its {@link #cas}, {@link #raw} or typed views, fails with {@link
+     * InvalidRequestException}, and so does this transaction.
      *
      * <p>A run that will not commit can see inconsistent data. An exception from the body is
      * therefore thrown only if its reads were consistent. Nothing is written in that case. An

@@ -70,8 +70,8 @@ public final class OutcomeUnknownException extends FlareDbException {
     /**
      * Returns the outcome of the write and fences it: a write that has not been applied yet will
      * never be applied, even if a request is still in flight. Blocks and retries for up to the
-     * client's timeout. This method may be called repeatedly, also after it has thrown; the outcome
-     * never changes once it is known.
+     * write's timeout, or a second if that is longer. This method may be called repeatedly, also
+     * after it has thrown; the outcome never changes once it is known.
      *
      * <p>A write that spans several regions is resolved in each of them. For {@link CasKv#update},
      * the outcome is that of the last compare-and-swap. After an interrupt the write continues in

@@ -44,7 +44,6 @@ import org.springframework.boot.health.contributor.Status;
 import org.springframework.boot.test.context.FilteredClassLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.core.env.SystemEnvironmentPropertySource;
-import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
 
@@ -142,8 +141,7 @@ class FlareDbAutoConfigurationTest {
                         var locks = context.getBean(FlareDbLockRegistry.class);
                         locks.executeLocked("app/job", () -> {});
                         assertThatThrownBy(locks.obtain("other")::lock)
-                                .isInstanceOf(CannotAcquireLockException.class)
-                                .hasCauseInstanceOf(AccessDeniedException.class);
+                                .isInstanceOf(AccessDeniedException.class);
                     });
         }
     }

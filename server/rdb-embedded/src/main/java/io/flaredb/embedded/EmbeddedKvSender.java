@@ -165,7 +165,7 @@ final class EmbeddedKvSender implements KvSender {
                 () ->
                         EmbeddedErrorMapper.writeTimedOut(() ->
                                 WriteOutcomes.of(
-                                        awaitWrite(write, outcome, deadline.renewed()),
+                                        awaitWrite(write, outcome, deadline.forResolution()),
                                         outcome,
                                         CompletableFuture::failedFuture)));
     }

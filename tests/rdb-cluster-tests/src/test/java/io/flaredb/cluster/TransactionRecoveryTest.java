@@ -162,6 +162,26 @@ class TransactionRecoveryTest {
     }
 
     @Test
+    void undecidedCommitDelaysTheSyncOfACacheButNotItsEvents() {
+        try (var cache = db.recipes().cache(KEY)) {
+            anchor.close();
+            prepareParticipant();
+
+            var synced = cache.syncAsync();
+            for (int i = 0; i < 20; i++) {
+                Bytes other = utf8("z" + i);
+                db.cas().put(other, other);
+                await().pollInterval(Duration.ofMillis(5))
+                        .until(() -> cache.get(other).isPresent());
+            }
+            assertThat(synced).isNotDone();
+
+            anchor = startStore("anchor");
+            synced.join();
+        }
+    }
+
+    @Test
     void discardsAPrepareThatArrivesAfterTheAbort() {
         prepareParticipant();
         assertThat(db.cas().put(KEY, 0, KEY)).isInstanceOf(CasResult.Swapped.class);

@@ -158,7 +158,7 @@ public final class DevCommand extends DaemonCommand {
                                 server.address(),
                                 Long.toUnsignedString(server.clusterId()),
                                 etcdServers.describe()),
-                List.of(server.address()),
+                List.of(server.address(), server.addresses().local()),
                 dataDir,
                 () -> etcdServers.close(server::close));
     }

@@ -2,6 +2,7 @@ package io.flaredb.examples.spring;
 
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.recipe.FlareDbLock;
 import io.flaredb.client.typed.TypedEntry;
 import io.flaredb.client.typed.TypedKv;
@@ -14,7 +15,6 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.context.event.ApplicationReadyEvent;
 import org.springframework.context.event.EventListener;
-import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.stereotype.Component;
 
 /**
@@ -59,7 +59,7 @@ class ReportWriter {
             do {
                 try {
                     lockAndWrite();
-                } catch (CannotAcquireLockException e) {
+                } catch (UnavailableException e) {
                     LOG.warn("{}. Is FlareDB running? Check flaredb.endpoints.", e.getMessage());
                 } catch (RuntimeException e) { // an outage or a lost lock must not end the thread
                     LOG.warn("stopped writing reports: {}", e.toString());

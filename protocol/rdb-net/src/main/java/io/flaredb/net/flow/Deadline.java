@@ -1,5 +1,6 @@
 package io.flaredb.net.flow;
 
+import com.google.common.collect.Comparators;
 import java.time.Duration;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
@@ -56,6 +57,12 @@ public final class Deadline {
     /** Returns a new deadline with the same timeout, starting now. */
     public Deadline renewed() {
         return new Deadline(timeout, cancelled, minAttemptNanos);
+    }
+
+    /** Like {@link #renewed}, but at least a second, so that an unknown outcome can be resolved. */
+    public Deadline forResolution() {
+        return new Deadline(
+                Comparators.max(timeout, Duration.ofSeconds(1)), cancelled, minAttemptNanos);
     }
 
     /** Like {@link #renewed}, with a lower limit for the per-attempt timeout. For tests. */

@@ -42,10 +42,10 @@ public final class Futures {
                 .join();
     }
 
-    /** Removes the {@link CompletionException} that a dependent stage wraps around a failure. */
+    /** Removes the {@link CompletionException}s that dependent stages wrap around a failure. */
     public static Throwable unwrap(Throwable error) {
         Throwable cause = error.getCause();
-        return error instanceof CompletionException && cause != null ? cause : error;
+        return error instanceof CompletionException && cause != null ? unwrap(cause) : error;
     }
 
     /**

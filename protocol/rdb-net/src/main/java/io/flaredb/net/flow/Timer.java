@@ -55,6 +55,8 @@ public final class Timer implements AutoCloseable {
                         task -> {
                             Thread thread = new Thread(task, name);
                             thread.setDaemon(true);
+                            // The thread can outlive the application that has started it.
+                            thread.setContextClassLoader(Timer.class.getClassLoader());
                             return thread;
                         });
         executor.setRemoveOnCancelPolicy(true);
@@ -175,7 +177,7 @@ public final class Timer implements AutoCloseable {
             if (claim()) {
                 try {
                     action.run();
-                } catch (RuntimeException | Error e) { // the executor would discard it silently
+                } catch (Throwable e) { // the executor would discard it silently
                     System.getLogger(Timer.class.getName())
                             .log(Level.ERROR, "a timer action failed", e);
                 }

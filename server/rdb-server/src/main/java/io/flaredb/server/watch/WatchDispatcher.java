@@ -103,17 +103,20 @@ final class WatchDispatcher {
      * Serves an admitted watch, and releases its admission when it ends. Any thread.
      *
      * @param readable completes when the leader records changes and has applied all earlier writes
+     * @param committed completes when it has also applied the earlier commits; null without a sync
      */
     WatchStream open(
             Subscription subscription,
             LeaderTenure tenure,
             CompletableFuture<?> readable,
+            @Nullable CompletableFuture<?> committed,
             WatchSink sink) {
         Stream stream = new Stream(subscription, sink);
         loop.execute(() -> streams.add(stream));
         var unused =
                 readable.whenCompleteAsync(
-                        (unused2, failure) -> stream.run(() -> stream.establish(tenure, failure)),
+                        (unused2, failure) ->
+                                stream.run(() -> stream.establish(tenure, failure, committed)),
                         loop);
         return stream;
     }
@@ -329,7 +332,10 @@ final class WatchDispatcher {
             }
         }
 
-        void establish(LeaderTenure tenure, @Nullable Throwable notReadable) {
+        void establish(
+                LeaderTenure tenure,
+                @Nullable Throwable notReadable,
+                @Nullable CompletableFuture<?> committed) {
             schedule();
             if (notReadable != null || closing) {
                 failure = notReadable == null ? shuttingDown() : notReadable;
@@ -346,9 +352,20 @@ final class WatchDispatcher {
             if (subscription.position() != null) {
                 watcher.resumeAt(subscription.position(), pages.logEnd(region.peer()));
             }
-            if (subscription.sync()) {
+            if (committed != null) {
+                var unused =
+                        committed.whenCompleteAsync(
+                                (unused2, error) -> run(() -> startSync(region, error)), loop);
+            }
+        }
+
+        /** After an error, the client receives the pending events and opens another stream. */
+        private void startSync(RegionWatchers region, @Nullable Throwable error) {
+            if (error == null) {
                 syncPosition = pages.appliedEnd(region.peer());
                 region.whenDispatched(syncPosition, this::schedule);
+            } else {
+                redirect(RegionErrors.serverIsBusy());
             }
         }
 

@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -142,15 +143,20 @@ public final class WatchHandler implements AutoCloseable {
                         .thenCompose(this::markWatched)
                         .thenCompose(unused -> peer.readIndex(Consistency.READ_INDEX));
         // A commit can be acknowledged before this region has applied it.
-        if (subscription.position() == null || subscription.sync()) {
-            readable =
-                    readable.thenCompose(unused ->
-                            lockWaits.awaitIntents(
-                                    tenure.transactions(),
-                                    Footprint.reading(subscription.range()),
-                                    0));
+        Supplier<CompletableFuture<?>> awaitCommits =
+                () ->
+                        lockWaits.awaitIntents(
+                                tenure.transactions(), Footprint.reading(subscription.range()), 0);
+        if (subscription.position() == null) {
+            readable = readable.thenCompose(unused -> awaitCommits.get());
         }
-        return dispatcher.open(subscription, tenure, readable, sink);
+        // An undecided commit delays only the sync, and not the events of the other keys.
+        return dispatcher.open(
+                subscription,
+                tenure,
+                readable,
+                subscription.sync() ? readable.thenCompose(unused -> awaitCommits.get()) : null,
+                sink);
     }
 
     /** Makes the region's replicas record their changes. Concurrent watches share one entry. */

@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ForkJoinPool;
@@ -306,6 +307,11 @@ class ApplicationCodeTest {
                         }))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasRootCause(foreign);
+        var wrappedTwice = new CompletionException(new CompletionException(foreign));
+        assertThatThrownBy(
+                        db.transactionAsync(tx -> CompletableFuture.failedFuture(wrappedTwice))
+                                ::join)
+                .hasCauseInstanceOf(RequestRejectedException.class);
         assertThatThrownBy(() ->
                         db.cas()
                                 .update(

@@ -148,7 +148,8 @@ public final class LeaseRequests {
                 unknown.getMessage(),
                 unknown,
                 () -> {
-                    var resolution = new LeaseRequests(kv, deadline.renewed()); // for both steps
+                    var resolution =
+                            new LeaseRequests(kv, deadline.forResolution()); // for both steps
                     return unknown.resolveAsync(Runnable::run)
                             .exceptionallyCompose(error ->
                                     CompletableFuture.failedFuture(

@@ -189,7 +189,7 @@ public final class OperationRunner {
         CompletableFuture<A> running;
         try {
             running = operation.apply(lifecycle.deadlines.apply(timeout.get()));
-        } catch (RuntimeException e) { // for example, an invalid request
+        } catch (Exception e) { // for example, an invalid request
             running = CompletableFuture.failedFuture(e);
         } catch (Error e) {
             lifecycle.permits.release();

@@ -1,5 +1,6 @@
 package io.flaredb.client.internal.pd;
 
+import com.google.common.primitives.Longs;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.UnavailableException;
@@ -60,10 +61,10 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     /** Bounds the delay for a new caller whose deadline is earlier than all others. */
     private static final long MAX_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(25);
 
-    /**
-     * The per-attempt timeout grows up to this value, or to the caller's timeout if that is longer.
-     */
-    private static final long ATTEMPT_LIMIT_NANOS = TimeUnit.SECONDS.toNanos(2);
+    /** The per-attempt timeout grows up to the oldest caller's timeout, within these limits. */
+    private static final long MAX_ATTEMPT_LIMIT_NANOS = TimeUnit.SECONDS.toNanos(10);
+
+    private static final long MIN_ATTEMPT_LIMIT_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private record Caller(int count, CompletableFuture<TimestampRange> result, Deadline deadline) {}
 
@@ -407,7 +408,10 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     private long attemptTimeoutNanos(Caller oldest) {
         return Math.min(
                 AttemptTimeouts.nanos(oldest.deadline(), timedOutAttempts),
-                Math.max(oldest.deadline().timeoutNanos(), ATTEMPT_LIMIT_NANOS));
+                Longs.constrainToRange(
+                        oldest.deadline().timeoutNanos(),
+                        MIN_ATTEMPT_LIMIT_NANOS,
+                        MAX_ATTEMPT_LIMIT_NANOS));
     }
 
     /**
@@ -451,9 +455,13 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             if (unresponsive == null || inFlight.isEmpty()) {
                 return;
             }
-            boolean timedOut =
-                    System.nanoTime() - sentNanos >= attemptTimeoutNanos(inFlight.get(0));
-            if (!timedOut && !inFlight.stream().allMatch(caller -> caller.deadline().isExpired())) {
+            long waitedNanos = System.nanoTime() - sentNanos;
+            boolean timedOut = waitedNanos >= attemptTimeoutNanos(inFlight.get(0));
+            // A caller with a very short timeout can expire although the stream is healthy.
+            boolean isUnwanted =
+                    waitedNanos >= AttemptTimeouts.MIN_NANOS
+                            && inFlight.stream().allMatch(caller -> caller.deadline().isExpired());
+            if (!timedOut && !isUnwanted) {
                 return;
             }
             // The previous failure is more informative than an attempt that the deadline

@@ -4,6 +4,7 @@ import com.google.protobuf.MessageLite;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.retry.AttemptTimeouts;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
@@ -427,9 +428,11 @@ final class StoreRpcClient {
             health.markFailed(route.storeId(), state.deadline().timeoutNanos());
             channels.retryConnecting(route.address());
             locator.switchReplica(route);
-        } else if (timedOut && state.allowsOnlyOneAttempt()) {
-            locator.switchReplica(
-                    route); // otherwise every operation would try the unresponsive store
+        } else if (timedOut
+                && state.allowsOnlyOneAttempt()
+                && !channels.hasReceivedWithin(route.address(), AttemptTimeouts.MIN_NANOS)) {
+            // Otherwise every operation would try the unresponsive store.
+            locator.switchReplica(route);
         }
         return classified instanceof RetryableException
                 ? new RetryableException(state.recordFailure(route, failed.describe()), 0, failed)

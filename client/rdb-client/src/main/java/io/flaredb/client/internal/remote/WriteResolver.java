@@ -80,7 +80,7 @@ final class WriteResolver
                 this::request,
                 (region, response) -> response,
                 this,
-                deadline.renewed());
+                deadline.forResolution());
     }
 
     private ResolveWriteRequest request(RegionRef region) {

@@ -170,21 +170,23 @@ public final class RegionLocator {
     }
 
     private CompletableFuture<Route> lookUp(Bytes key, Deadline deadline) {
-        long startNanos = System.nanoTime();
-        return lookups.join(
-                        () ->
-                                placement
-                                        .route(key, lookupDeadline(deadline))
-                                        .thenCompose(
-                                                response -> cacheAndPrefetch(response, deadline))
-                                        .whenComplete((found, error) ->
-                                                onLookupComplete(startNanos, error)),
-                        deadline,
-                        placement::describeTimeout)
+        if (deadline.timeoutNanos() < LOOKUP_TIMEOUT.toNanos()) {
+            // Other operations share the lookup, so a short timeout must end only this one's wait.
+            var unused = lookups.join(() -> requestRoute(key, Deadline.after(lookupTimeout)));
+        }
+        return lookups.join(() -> requestRoute(key, deadline), deadline, placement::describeTimeout)
                 .thenCompose(found ->
                         found.range().contains(key)
                                 ? CompletableFuture.completedFuture(found)
                                 : find(key, deadline)); // the shared lookup was for another region
+    }
+
+    private CompletableFuture<Route> requestRoute(Bytes key, Deadline deadline) {
+        long startNanos = System.nanoTime();
+        return placement
+                .route(key, lookupDeadline(deadline))
+                .thenCompose(response -> cacheAndPrefetch(response, deadline))
+                .whenComplete((found, error) -> onLookupComplete(startNanos, error));
     }
 
     /**

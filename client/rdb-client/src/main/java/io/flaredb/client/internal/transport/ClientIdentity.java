@@ -8,8 +8,10 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.TlsChannelCredentials;
 import java.security.cert.X509Certificate;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
@@ -33,7 +35,7 @@ public final class ClientIdentity {
     private final AtomicReference<String> user = new AtomicReference<>("");
     private final ApplicationCode application = ApplicationCode.registered();
     private volatile Snapshot current;
-    private boolean supplierFails; // guarded by this
+    private final Set<String> failingSources = new HashSet<>(); // guarded by this
 
     /** The token and certificates at one time. Every change creates a new instance. */
     public static final class Snapshot {
@@ -127,8 +129,9 @@ public final class ClientIdentity {
     }
 
     private synchronized Snapshot refresh() {
-        String newToken = readToken();
-        List<X509Certificate> newCertificates = certificates();
+        String newToken = token == null ? null : read("token", token, current.token);
+        List<X509Certificate> newCertificates =
+                read("certificates", this::certificates, current.certificates);
         if (!Objects.equals(newToken, current.token)
                 || !newCertificates.equals(current.certificates)) {
             current = new Snapshot(newToken, newCertificates);
@@ -136,21 +139,20 @@ public final class ClientIdentity {
         return current;
     }
 
-    /** The supplier can fail for a while, for example while its file is rewritten. */
-    private synchronized @Nullable String readToken() {
-        if (token == null) {
-            return null;
-        }
-        var read = new AtomicReference<>(current.token);
-        Throwable failure = application.tryRun(() -> read.set(token.get()));
-        if (failure != null && !supplierFails) {
+    /** The application's source can fail for a while, for example while a file is rewritten. */
+    private synchronized <T extends @Nullable Object> T read(
+            String name, Supplier<? extends T> source, T previous) {
+        AtomicReference<T> value = new AtomicReference<>(previous);
+        Throwable failure = application.tryRun(() -> value.set(source.get()));
+        if (failure == null) {
+            failingSources.remove(name);
+        } else if (failingSources.add(name)) {
             LOG.log(
                     System.Logger.Level.WARNING,
-                    "cannot read the token; using the previous one",
+                    "cannot reload the " + name + "; using the previous value",
                     failure);
         }
-        supplierFails = failure != null;
-        return read.get();
+        return value.get();
     }
 
     /** Returns the certificates that a new connection can present. */

@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -42,7 +43,18 @@ final class MonitoredLoops {
 
     @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
     MonitoredLoops(int count) {
-        group = new NioEventLoopGroup(count, new DefaultThreadFactory("flaredb-client-io", true));
+        ThreadFactory threads = new DefaultThreadFactory("flaredb-client-io", true);
+        group =
+                new NioEventLoopGroup(
+                        count,
+                        (ThreadFactory)
+                                task -> {
+                                    Thread thread = threads.newThread(task);
+                                    // The thread can outlive the application that has started it.
+                                    thread.setContextClassLoader(
+                                            MonitoredLoops.class.getClassLoader());
+                                    return thread;
+                                });
         ownsGroup = true;
     }
 

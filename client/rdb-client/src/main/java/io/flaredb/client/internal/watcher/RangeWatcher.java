@@ -66,6 +66,9 @@ public final class RangeWatcher implements WatchConsumer.Source {
      */
     private static final Duration REJECTION_TIMEOUT = Duration.ofMinutes(1);
 
+    /** After this time, a watch that reopens a stream for a sync counts as disconnected. */
+    private static final Duration SYNC_REOPEN_TIMEOUT = Duration.ofSeconds(5);
+
     private static final long MIN_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
     private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(1);
 
@@ -251,6 +254,9 @@ public final class RangeWatcher implements WatchConsumer.Source {
         private void open(Deadline deadline) {
             SubrangeState state = progress().subrange(start);
             streamSync = lastStartedSync;
+            if (syncs.headMap(streamSync, true).isEmpty()) { // for example, they have timed out
+                finishedSync = streamSync;
+            }
             boolean sync = finishedSync < streamSync;
             then(
                     transport
@@ -341,7 +347,7 @@ public final class RangeWatcher implements WatchConsumer.Source {
             if (stream != null && finishedSync == streamSync && streamSync < lastStartedSync) {
                 serving = null;
                 release(stream);
-                connect(reconnectDeadline());
+                connect(Deadline.after(SYNC_REOPEN_TIMEOUT, ended::get));
             }
         }
 
