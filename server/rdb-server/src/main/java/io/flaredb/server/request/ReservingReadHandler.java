@@ -58,7 +58,12 @@ final class ReservingReadHandler {
             request.fail(e);
             return;
         }
-        var reserver = lockWaits.newReserver(tenure.transactions(), target.getPriority(), mayWrite);
+        var reserver =
+                lockWaits.newReserver(
+                        tenure.transactions(),
+                        target.getPriority(),
+                        mayWrite,
+                        request.context()::isCancelled);
         if (read.footprint().ranges().isEmpty()) {
             readAfter(
                     reserver.reserve(read.footprint(), read.retainedBytes()),
@@ -72,13 +77,16 @@ final class ReservingReadHandler {
     }
 
     private <R> void readAfter(
-            CompletableFuture<?> reservation,
+            CompletableFuture<Boolean> reservation,
             LeaderTenure tenure,
             RegionContext target,
             KvOperation.Read<R> read,
             ReadRequest<R> request) {
         reservation
-                .thenCompose(unused -> awaitEarlierWrites(tenure))
+                .thenCompose(mayChange ->
+                        mayChange
+                                ? awaitEarlierWrites(tenure)
+                                : CompletableFuture.completedFuture(true))
                 .whenComplete((unused, failure) -> {
                     if (failure == null) {
                         reads.read(target, read, request, false); // this may be a Raft thread

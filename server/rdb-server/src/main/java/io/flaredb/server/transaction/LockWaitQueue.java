@@ -9,6 +9,7 @@ import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.server.admission.RequestMemoryBudget;
@@ -24,6 +25,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -135,7 +137,13 @@ public final class LockWaitQueue {
                         new WaitPolicy(WaitPolicy.HeldLocks.NONE, rank, false),
                         proposal)
                 .thenApply(result -> {
-                    queue.release(rank);
+                    long version =
+                            result instanceof CompareAndSwapResponse swap
+                                    ? swap.getSwapped().getVersion()
+                                    : 0;
+                    var unused =
+                            RegionWaitQueue.tryExecute(
+                                    thread, () -> queue.release(rank, command, version));
                     return result;
                 });
     }
@@ -205,24 +213,32 @@ public final class LockWaitQueue {
         private final TransactionTable table;
         private final TransactionPriority priority;
         private final Semaphore memory;
+        private final BooleanSupplier isCancelled;
         private final long startNanos = nanoClock.getAsLong();
 
-        private Reserver(TransactionTable table, TransactionPriority priority, Semaphore memory) {
+        private Reserver(
+                TransactionTable table,
+                TransactionPriority priority,
+                Semaphore memory,
+                BooleanSupplier isCancelled) {
             this.table = table;
             this.priority = priority;
             this.memory = memory;
+            this.isCancelled = isCancelled;
         }
 
         /**
-         * Completes when the keys are reserved. Earlier writes may still be in flight. After
-         * reading a range, the caller must call {@link #endScan}.
+         * Completes when the keys are reserved, with whether writes in flight may still change
+         * them. After reading a range, the caller must call {@link #endScan}.
          */
-        public CompletableFuture<?> reserve(Footprint footprint, int sizeBytes) {
+        public CompletableFuture<Boolean> reserve(Footprint footprint, int sizeBytes) {
             int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
             if (!memory.tryAcquire(waitingBytes)) {
                 return CompletableFuture.completedFuture(false); // the read reserves nothing
             }
-            var read = new ReservingRead(priority, footprint, sizeBytes, memory, startNanos);
+            var read =
+                    new ReservingRead(
+                            priority, footprint, sizeBytes, memory, startNanos, isCancelled);
             CompletableFuture<Boolean> granted = new CompletableFuture<>();
             if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(read, granted))) {
                 granted.completeExceptionally(new BlockedException());
@@ -241,12 +257,18 @@ public final class LockWaitQueue {
 
     /** Begins a read with priority. Without the write permission, its reservations are shared. */
     public Reserver newReserver(
-            TransactionTable table, TransactionPriority priority, boolean mayWrite) {
+            TransactionTable table,
+            TransactionPriority priority,
+            boolean mayWrite,
+            BooleanSupplier isCancelled) {
         reservingReads.increment();
         return mayWrite
-                ? new Reserver(table, priority, writerReservations)
+                ? new Reserver(table, priority, writerReservations, isCancelled)
                 : new Reserver(
-                        table, priority.toBuilder().clearExclusive().build(), readerReservations);
+                        table,
+                        priority.toBuilder().clearExclusive().build(),
+                        readerReservations,
+                        isCancelled);
     }
 
     private <R> CompletableFuture<R> enqueue(

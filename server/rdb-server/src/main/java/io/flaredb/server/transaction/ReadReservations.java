@@ -168,8 +168,13 @@ final class ReadReservations {
         }
     }
 
-    synchronized void release(Rank rank) {
-        remove(byRank.subMap(rank, true, rank, true).values(), unused -> true);
+    /** Ends a reservation, and returns whether it existed. */
+    synchronized boolean release(Rank rank) {
+        Reservation reservation = byRank.remove(rank);
+        if (reservation != null) {
+            reservation.budget.release(reservation.sizeBytes);
+        }
+        return reservation != null;
     }
 
     synchronized Conflict conflictOf(Footprint write, WaitPolicy policy) {

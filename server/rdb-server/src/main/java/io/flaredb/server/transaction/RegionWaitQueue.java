@@ -1,5 +1,6 @@
 package io.flaredb.server.transaction;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
@@ -36,9 +37,12 @@ final class RegionWaitQueue {
      * A read that waits to reserve its keys.
      *
      * @param keys the footprint, indexed
+     * @param granted completes with whether writes in flight may still change the keys
      */
     private record WaitingRead(
             ReservingRead read, Rank rank, LockSet keys, CompletableFuture<Boolean> granted) {}
+
+    private record Swap(List<Bytes> keys, long version) {}
 
     private final TransactionTable table;
     private final ReadReservations reservations;
@@ -51,6 +55,9 @@ final class RegionWaitQueue {
     private final AtomicBoolean wakeScheduled = new AtomicBoolean();
     private boolean timerScheduled;
     private long lastArrival;
+
+    /** The write of an update, during the pass that hands its key to the next one. */
+    private @Nullable Swap lastSwap;
 
     /** Whether a new transaction may have to wait for one of the waiters. */
     private volatile boolean isContended = true;
@@ -91,10 +98,17 @@ final class RegionWaitQueue {
         return reservations.isReservedBy(rank, Footprint.of(write)) ? rank : Rank.NONE;
     }
 
-    /** Any thread. */
-    void release(Rank rank) {
-        reservations.release(rank);
-        wake();
+    /**
+     * Ends the reservation of an update whose write has been applied.
+     *
+     * @param version the key's version if the write has swapped it, and otherwise 0
+     */
+    void release(Rank rank, Command write, long version) {
+        if (reservations.release(rank) && version != 0) {
+            lastSwap = new Swap(write.keys(), version);
+        }
+        runPass();
+        lastSwap = null;
     }
 
     /** Any thread. */
@@ -180,7 +194,7 @@ final class RegionWaitQueue {
         startUnblocked(nowNanos);
         reads.sort(Comparator.comparing(WaitingRead::rank));
         reads.forEach(read -> advance(read, nowNanos));
-        reads.removeIf(read -> read.granted().isDone());
+        reads.removeIf(each -> each.granted().isDone() && !each.read().awaitsRetry(nowNanos));
         waiters.removeIf(waiter ->
                 waiter.result.isDone()
                         && !waiter.delayedByReservation
@@ -280,9 +294,30 @@ final class RegionWaitQueue {
                                     "older transactions or updates are waiting for the same keys"));
         } else if (!reservations.excludes(read.footprint(), waiting.rank())
                 && waiters.stream().noneMatch(write -> precedes(write, waiting, nowNanos))) {
+            if (read.isCancelled().getAsBoolean()) { // it has kept the rank for a retry until now
+                waiting.granted().completeExceptionally(new BlockedException());
+                return;
+            }
             reservations.add(waiting.rank(), read, nowNanos);
-            waiting.granted().complete(true);
+            waiting.granted().complete(mayStillChange(waiting));
         }
+    }
+
+    /**
+     * All writes of a reserved key pass this queue. After an update has swapped the key, the
+     * waiting swaps of other versions must fail. Not waiting for them saves a log entry in each
+     * turn.
+     */
+    private boolean mayStillChange(WaitingRead waiting) {
+        Swap last = lastSwap;
+        return last == null
+                || !last.keys().equals(waiting.read().footprint().readKeys())
+                || waiters.stream()
+                        .filter(each -> waiting.keys().conflictsWith(each.footprint))
+                        .filter(each -> !each.result.isDone())
+                        .anyMatch(each ->
+                                !(each.command instanceof Command.CompareAndSwap swap)
+                                        || swap.expectedVersion() == last.version());
     }
 
     /** A run waits only for the writes that are older than itself, so such waits form no cycle. */

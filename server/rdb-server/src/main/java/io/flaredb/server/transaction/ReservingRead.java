@@ -4,6 +4,7 @@ import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.proto.kv.TransactionPriority;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 
 /**
  * A read that reserves its keys.
@@ -16,13 +17,21 @@ record ReservingRead(
         Footprint footprint,
         int sizeBytes,
         Semaphore budget,
-        long startNanos) {
+        long startNanos,
+        BooleanSupplier isCancelled) {
     private static final int MAX_WAIT_MILLIS = 10_000;
+    private static final int RETRY_MILLIS = 1_000;
 
     long maxWaitNanos() {
         int millis = priority.getMaxWaitMs();
         return TimeUnit.MILLISECONDS.toNanos(
                 millis <= 0 ? MAX_WAIT_MILLIS : Math.min(millis, MAX_WAIT_MILLIS));
+    }
+
+    /** Returns whether the leader has just ended the wait, so that the client will ask again. */
+    boolean awaitsRetry(long nowNanos) {
+        long overdueNanos = nowNanos - startNanos - TimeUnit.MILLISECONDS.toNanos(MAX_WAIT_MILLIS);
+        return overdueNanos > 0 && overdueNanos < TimeUnit.MILLISECONDS.toNanos(RETRY_MILLIS);
     }
 
     long runStartNanos() {

@@ -102,20 +102,37 @@ class LockWaitQueueTest {
         assertThat(started).containsExactly("put", "reader");
     }
 
-    @Test
-    void reservationWithoutWritePermissionIsShared() {
-        LockWaitQueue queue = queue(1 << 20, FOREVER);
+    private CompletableFuture<Boolean> reserve(
+            LockWaitQueue queue, long id, boolean mayWrite, boolean isCancelled) {
         var update =
                 TransactionPriority.newBuilder()
+                        .setTimestamp(id)
                         .setByArrival(true)
                         .setExclusive(true)
-                        .setDurationMs(5_000)
-                        .setMaxWaitMs(1_500);
-        Footprint key = Footprint.reading(List.of(KEY));
-        queue.newReserver(table, update.setTimestamp(1).build(), false).reserve(key, 1).join();
+                        .setDurationMs(5_000);
+        return queue.newReserver(table, update.build(), mayWrite, () -> isCancelled)
+                .reserve(Footprint.reading(List.of(KEY)), 1);
+    }
 
-        assertThat(queue.newReserver(table, update.setTimestamp(2).build(), true).reserve(key, 1))
-                .succeedsWithin(FOREVER);
+    private LockWaitQueue queueWithoutTime() {
+        return new LockWaitQueue(
+                thread, () -> 0, 1 << 20, FOREVER, new MetricGroup(new SimpleMeterRegistry()));
+    }
+
+    @Test
+    void reservationWithoutWritePermissionIsShared() {
+        LockWaitQueue queue = queueWithoutTime();
+        reserve(queue, 1, false, false).join();
+
+        assertThat(reserve(queue, 2, true, false)).succeedsWithin(FOREVER);
+    }
+
+    @Test
+    void readWhoseClientHasGoneReservesNothing() {
+        LockWaitQueue queue = queueWithoutTime();
+        assertThat(reserve(queue, 1, true, true)).failsWithin(FOREVER);
+
+        assertThat(reserve(queue, 2, true, false)).succeedsWithin(FOREVER);
     }
 
     @Test

@@ -366,6 +366,57 @@ class SimulatedCommitsTest extends SimulatedScenario {
     }
 
     @Test
+    void waitingWritesRunBetweenTwoUpdatesWithoutFailingThem() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    var first = reserveForUpdate("a", 1, 5_000);
+                    var second = reserveForUpdate("a", 2, 5_000);
+                    var third = reserveForUpdate("a", 3, 5_000);
+                    var outdated = swapOfUpdate("a", 0, 0).clearContext().build();
+                    var conflict = send(KvMethod.COMPARE_AND_SWAP, outdated, "a");
+                    cluster.world.run(SECOND / 10);
+                    finishUpdate("a", 1, first);
+                    assertThat(complete(conflict).hasConflict()).isTrue();
+
+                    assertThat(delayedPuts("a")).hasSize(1);
+                    finishUpdate("a", 2, second);
+                    assertThat(complete(third).getVersion()).isEqualTo(3);
+                });
+    }
+
+    @Test
+    void updateKeepsItsPlaceAfterTheLongestWaitOfARequest() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    for (int id = 1; id <= 3; id++) {
+                        var unused = reserveForUpdate("a", id, 4_000);
+                    }
+                    RegionPeer leader = leaderOf("a");
+                    var request =
+                            CasGetRequest.newBuilder()
+                                    .setKey(ByteString.copyFromUtf8("a"))
+                                    .setContext(
+                                            contextOfUpdate(4, 4_000)
+                                                    .setRegionId(leader.id().value())
+                                                    .setRegionEpoch(
+                                                            leader.descriptor().getEpoch()));
+                    var handler = cluster.storeOf(leader).node().handler();
+                    var rejected = handler.executeAsNode(KvMethod.CAS_GET, request.build());
+                    cluster.world.run(8 * SECOND);
+                    var later = reserveForUpdate("a", 5, 4_000);
+                    assertThatThrownBy(() -> complete(rejected))
+                            .hasMessageContaining("SERVER_IS_BUSY");
+
+                    complete(handler.executeAsNode(KvMethod.CAS_GET, request.build()));
+                    assertThat(later).isNotDone();
+                });
+    }
+
+    @Test
     void slowUpdateKeepsItsKeyAgainstPutsAndCommitsAcrossRegions() {
         simulate(
                 3,
