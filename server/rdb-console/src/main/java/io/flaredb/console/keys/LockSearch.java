@@ -16,14 +16,13 @@ import org.jspecify.annotations.Nullable;
 /**
  * Finds locks and elections among the keys of a range, by the layout in docs/reference/formats.md.
  * Locks have no index, so one search reads a bounded number of keys and reports where to continue.
- *
- * <p>An election is found only while it has a waiter. Otherwise it looks like any key with a lease.
  */
 public final class LockSearch {
     private static final int MAX_KEYS = 5_000;
     private static final int MAX_BYTES = 4 << 20;
     private static final int MAX_LOCKS = 50;
     private static final int MAX_LISTED_WAITERS = 10;
+    private static final Pattern LOCK_LEASE = Pattern.compile("(?s).{4}lock.{8}");
     private static final Pattern LOCK_VALUE = Pattern.compile("lock [0-9a-f-]{36} (.+)");
     private static final Pattern WAITER_KEY =
             Pattern.compile("(?s)(.+)\0waiter/[0-9a-f]{16}-[0-9a-f]{32}");
@@ -50,9 +49,6 @@ public final class LockSearch {
 
     private final List<FoundLock> locks = new ArrayList<>();
 
-    /** The last key with a lease that is not a waiter. It is an election if waiters follow. */
-    private @Nullable FoundLock candidate;
-
     private LockSearch() {}
 
     public static Result run(ConsoleUser user, KeyRange range) {
@@ -63,14 +59,13 @@ public final class LockSearch {
         LockSearch search = new LockSearch();
         int keys = 0;
         long bytes = 0;
-        for (VersionedEntry entry : new KeyBrowser(user, false).scan(range, maxKeys + 2, false)) {
+        for (VersionedEntry entry : new KeyBrowser(user, false).scan(range, maxKeys + 1, false)) {
             Bytes awaited = awaitedLock(entry);
             boolean full =
                     keys >= maxKeys
                             || bytes >= MAX_BYTES
                             || (search.locks.size() >= MAX_LOCKS && !search.endsWith(awaited));
-            // Never stop between a holder and its first waiter, which identifies an election.
-            if (full && search.holderOf(awaited) == null) {
+            if (full) {
                 return new Result(search.locks, keys, entry.key());
             }
             keys++;
@@ -89,35 +84,23 @@ public final class LockSearch {
                         isLock ? value.slice(lockValue.start(1)) : value, lease, entry.version());
         if (awaited != null) {
             addWaiter(awaited, participant);
-            return;
-        }
-        candidate = new FoundLock(entry.key(), participant, List.of(), 0);
-        if (isLock) {
-            locks.add(candidate);
+        } else if (LOCK_LEASE.matcher(latin1(lease.bytes())).matches()) {
+            locks.add(new FoundLock(entry.key(), participant, List.of(), 0));
         }
     }
 
     private void addWaiter(Bytes name, Participant waiter) {
         FoundLock lock =
-                endsWith(name)
-                        ? locks.removeLast()
-                        : new FoundLock(name, holderOf(name), List.of(), 0);
+                endsWith(name) ? locks.removeLast() : new FoundLock(name, null, List.of(), 0);
         List<Participant> waiters =
                 Stream.concat(lock.waiters().stream(), Stream.of(waiter))
                         .limit(MAX_LISTED_WAITERS)
                         .toList();
         locks.add(new FoundLock(name, lock.holder(), waiters, lock.waiterCount() + 1));
-        candidate = null;
     }
 
     private boolean endsWith(@Nullable Bytes name) {
         return !locks.isEmpty() && Objects.equals(locks.getLast().name(), name);
-    }
-
-    private @Nullable Participant holderOf(@Nullable Bytes name) {
-        return candidate != null && Objects.equals(candidate.name(), name)
-                ? candidate.holder()
-                : null;
     }
 
     /** Returns the name of the lock if the entry is a waiter, and otherwise null. */

@@ -31,7 +31,9 @@ async function searchStep(request, previous) {
   const locks = [...before.locks];
   if (found.length > 0 && found[0].name === locks.at(-1)?.name) {
     const continued = locks.pop();
-    locks.push({ ...continued, waiterCount: continued.waiterCount + found.shift().waiterCount });
+    const { waiters, waiterCount } = found.shift();
+    const listed = continued.waiterCount ? continued.waiters : waiters;
+    locks.push({ ...continued, waiters: listed, waiterCount: continued.waiterCount + waiterCount });
   }
   locks.push(...found);
   const steps = before.steps + 1;

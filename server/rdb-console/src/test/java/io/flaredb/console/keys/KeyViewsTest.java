@@ -124,7 +124,19 @@ class KeyViewsTest {
     }
 
     @Test
-    void aSearchStopsAtItsLimitButKeepsALeaderWithItsFirstWaiter() throws InterruptedException {
+    void findsAnElectionWithoutOtherCandidatesButNoRegistration() throws InterruptedException {
+        try (var registration = db.recipes().register(utf8("service"), utf8("ada"));
+                var leadership = db.recipes().election("scheduler").campaign("ada")) {
+            var locks = LockSearch.run(user, KeyRange.ALL).locks();
+
+            assertThat(locks).map(LockSearch.FoundLock::name).containsExactly(utf8("scheduler"));
+            assertThat(Objects.requireNonNull(locks.getFirst().holder()).label())
+                    .isEqualTo(utf8("ada"));
+        }
+    }
+
+    @Test
+    void aSearchStopsAtItsLimitAndContinuesAQueueUnderTheSameName() throws InterruptedException {
         db.cas().put(utf8("a"), Bytes.EMPTY);
         db.cas().put(utf8("z"), Bytes.EMPTY);
         try (var ignored = db.recipes().election(utf8("e")).campaign(utf8("leader"))) {
@@ -136,10 +148,12 @@ class KeyViewsTest {
             var second = LockSearch.run(user, from(first.next()), 1);
             var election = second.locks().getFirst();
             assertThat(Objects.requireNonNull(election.holder()).label()).isEqualTo(utf8("leader"));
-            assertThat(election.waiters())
+            var third = LockSearch.run(user, from(second.next()), 1);
+            assertThat(third.locks().getFirst().name()).isEqualTo(election.name());
+            assertThat(third.locks().getFirst().waiters())
                     .map(LockSearch.Participant::label)
                     .containsExactly(utf8("candidate"));
-            assertThat(second.next()).isEqualTo(utf8("z"));
+            assertThat(third.next()).isEqualTo(utf8("z"));
         }
     }
 

@@ -115,6 +115,16 @@ class ExamplesIT {
     }
 
     @Test
+    void ordersWithinTheRateLimitAreShippedOnce() {
+        ProcessResult result = run("orders").awaitExit();
+
+        assertThat(result.stdout().lines())
+                .as(result.stderr())
+                .containsExactly("ada: 25 ordered, 10 shipped", "grace: 4 ordered, 4 shipped");
+        assertThat(db.typed("examples/queue/", Codec.STRING).count()).isZero();
+    }
+
+    @Test
     void explainsAnUnreachableCluster() {
         String unused = PortAllocator.address();
         ProcessResult result = run(unused, 1, "election").awaitExit();

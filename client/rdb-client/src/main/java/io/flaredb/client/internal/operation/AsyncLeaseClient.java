@@ -59,27 +59,32 @@ public final class AsyncLeaseClient implements AsyncLeases {
 
     @Override
     public CompletableFuture<Lease> grant(Duration ttl) {
+        return grant(ttl, Bytes.EMPTY);
+    }
+
+    /** Grants a lease whose ID has a tag in place of the last of its random bytes. */
+    public CompletableFuture<Lease> grant(Duration ttl, Bytes tag) {
         return startManaged(
                 "lease_grant",
                 deadline -> {
                     long sentAt = renewer.now();
                     Duration rounded = Duration.ofMillis(ExpiryMapper.toMillis(ttl));
-                    return sendGrant(ttl, deadline)
+                    return sendGrant(ttl, tag, deadline)
                             .thenCompose(id -> manage(id, rounded, sentAt, deadline));
                 });
     }
 
     @Override
     public CompletableFuture<LeaseId> grantUnmanaged(Duration ttl) {
-        return runner.start("lease_grant", deadline -> sendGrant(ttl, deadline));
+        return runner.start("lease_grant", deadline -> sendGrant(ttl, Bytes.EMPTY, deadline));
     }
 
-    private CompletableFuture<LeaseId> sendGrant(Duration ttl, Deadline deadline) {
+    private CompletableFuture<LeaseId> sendGrant(Duration ttl, Bytes tag, Deadline deadline) {
         long ttlMs = ExpiryMapper.toMillis(ttl);
         ArgumentValidator.checkLeaseTtl(ttlMs);
-        byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES];
+        byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES - tag.size()];
         random.nextBytes(bytes);
-        Bytes prefix = Bytes.wrap(bytes);
+        Bytes prefix = Bytes.wrap(bytes).concat(tag);
         return new LeaseRequests(kv, deadline)
                 .grant(prefix, ttlMs)
                 .thenApply(AsyncLeaseClient::toLeaseId);
