@@ -114,6 +114,24 @@ class LostResponseTest {
     }
 
     @Test
+    void resolvesTransactionWhoseIncrementFailedAsNotApplied() {
+        direct.cas().put(KEY, Bytes.utf8("text"));
+        proxy.dropAllWriteResponses();
+        try (FlareDb db = connectWithManualDeadlines()) {
+            var transaction =
+                    db.transactionAsync(tx -> {
+                        tx.put(Bytes.utf8("other"), LARGE_VALUE);
+                        tx.increment(KEY, 1);
+                        return CompletableFuture.completedFuture(true);
+                    });
+
+            expireAfterLostResponses(transaction);
+
+            assertThat(resolve(transaction)).isEqualTo(new WriteOutcome.NotApplied());
+        }
+    }
+
+    @Test
     void resolvesGrantAndRevocationWhoseResponsesAreAllLost() {
         LeaseId revoked = direct.leases().grantUnmanaged(Duration.ofHours(1));
         direct.cas().put(KEY, VALUE, Expiry.lease(revoked));

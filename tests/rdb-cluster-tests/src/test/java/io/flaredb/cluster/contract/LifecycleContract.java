@@ -9,6 +9,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
@@ -219,6 +220,18 @@ abstract class LifecycleContract extends EdgeCaseContract {
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(1, VALUE));
         assertResolves(() -> db().cas().deleteRange(KeyRange.ALL), new WriteOutcome.Written());
         assertThat(db().cas().get(KEY)).isEmpty();
+    }
+
+    @Test
+    void resolvesInterruptedExpiryChangeAndDeleteWithoutAVersion() {
+        Runnable expire = () -> db().cas().expire(KEY, Expiry.none());
+        Runnable delete = () -> db().cas().delete(KEY);
+        var absent = new WriteOutcome.Swap(new CasResult.Conflict(0, Optional.empty()));
+        long version = db().cas().put(KEY, VALUE);
+        assertResolves(expire, new WriteOutcome.Swap(new CasResult.Swapped(version + 1)));
+        assertResolves(delete, new WriteOutcome.Swap(new CasResult.Swapped(0)));
+        assertResolves(expire, absent);
+        assertResolves(delete, absent);
     }
 
     /**
