@@ -234,7 +234,7 @@ final class RequestGenerator {
                             ? 0
                             : 1 + options.nextInt(OversizedData.ETCD_LEASES);
             case "TTL", "ttl_ms", "lifetime_ms" -> pick(options, 1_000, 600_000);
-            case "id", "handle_id", "update_id" -> random.nextLong();
+            case "id", "handle_id" -> random.nextLong();
             case "expected_version" -> stage == Stage.PRESERVE ? 0 : options.nextInt(2);
             default -> options.nextInt(12) == 0 ? pick(options, 1L, past) : 0;
         };

@@ -33,7 +33,7 @@ final class SimulatedRegisters extends SimulatedWorkload {
 
     SimulatedRegisters(SimulatedCluster cluster) {
         super(cluster, "cas");
-        this.reservingShare = world.pick(List.of(0.0, 0.1, 0.5));
+        this.reservingShare = world.pick(List.of(0.1, 0.5));
     }
 
     @Override
