@@ -126,7 +126,8 @@ export class FlareDb {
       const deadline = end === Infinity ? end : Math.min(end, Date.now() + ATTEMPT_TIMEOUT_MS);
       try {
         return await new Promise((resolve, reject) =>
-          node[service][method](request, { deadline }, (error, response) => (error ? reject(error) : resolve(response))));
+          node[service][method](request, { deadline }, (error, response) =>
+            error ? reject(error) : resolve(response)));
       } catch (error) {
         await this.#failOver(node, Object.assign(error, { attempts }));
         if (Date.now() >= end) throw error;
