@@ -15,6 +15,7 @@ import io.flaredb.storage.StorageException;
 import java.io.PrintStream;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.slf4j.LoggerFactory;
@@ -170,13 +171,10 @@ final class ErrorReporter {
         }
         List<String> nested =
                 Stream.of("cas", "raw")
-                        .filter(commands::contains)
-                        .filter(space ->
-                                group.subcommands()
-                                        .get(space)
-                                        .getSubcommands()
-                                        .containsKey(argument))
-                        .map(space -> "'" + space + " " + argument + "'")
+                        .map(group.subcommands()::get)
+                        .filter(Objects::nonNull)
+                        .filter(space -> space.getSubcommands().containsKey(argument))
+                        .map(space -> "'" + space.getCommandName() + " " + argument + "'")
                         .toList();
         if (!nested.isEmpty()) {
             return "unknown command '%s'; did you mean %s?"

@@ -251,6 +251,16 @@ public final class NodeServer implements AutoCloseable {
         return store;
     }
 
+    /** Also serves at an address that is not advertised. Closes the node if that fails. */
+    public ServerAddress listenAlso(ServerAddress other) {
+        try {
+            return other.boundTo(store.rpc().listenAlso(other.listen()));
+        } catch (RuntimeException e) {
+            close();
+            throw e;
+        }
+    }
+
     /** Returns the advertised address. */
     public HostAndPort address() {
         return store.address();

@@ -148,7 +148,7 @@ public final class DevCommand extends DaemonCommand {
         ServerAddress first =
                 addresses.size() == 1
                         ? server.addresses()
-                        : listenAlso(server, addresses.getFirst());
+                        : server.listenAlso(addresses.getFirst());
         EtcdOptions.Started etcdServers = etcd.start(server.store(), server::close);
         printConsoleUrl(httpAddress());
         return started(
@@ -161,15 +161,6 @@ public final class DevCommand extends DaemonCommand {
                 List.of(server.address(), server.addresses().local()),
                 dataDir,
                 () -> etcdServers.close(server::close));
-    }
-
-    private static ServerAddress listenAlso(NodeServer server, ServerAddress address) {
-        try {
-            return address.boundTo(server.store().rpc().listenAlso(address.listen()));
-        } catch (RuntimeException e) {
-            server.close();
-            throw e;
-        }
     }
 
     /** Returns the first address. On all interfaces, it advertises the host of the other one. */
