@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
@@ -21,10 +22,19 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
@@ -33,6 +43,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -179,6 +190,78 @@ class TransactionRecoveryTest {
             anchor = startStore("anchor");
             synced.join();
         }
+    }
+
+    /** The first increment may have committed in its anchor before the second one began. */
+    @Test
+    void getDoesNotSeeAnIncrementThatHasOvertakenAnUnfinishedOne() {
+        anchor.close(); // otherwise the participant would abort
+        RegionPeer region = participant.node().regionOf(KEY);
+        var memoryRead = new CompletableFuture<Runnable>();
+        CompletableFuture<CasGetResponse> get = startGet(region, memoryRead::complete);
+        memoryRead.join(); // the get has found no intent
+        UUID later = UUID.randomUUID();
+
+        region.propose(prepareIncrement(id, 1)).join();
+        region.propose(prepareIncrement(later, 100)).join();
+        region.propose(new RaftCommand.Write(new Command.Finish(later, true))).join();
+        memoryRead.join().run();
+        region.propose(new RaftCommand.Write(new Command.Finish(id, true))).join();
+
+        anchor = startStore("anchor");
+        if (!get.join().hasRegionError()) { // a long wait for the intent ends with ServerIsBusy
+            assertThat(get.join().getValue().toStringUtf8()).isEqualTo("101");
+        }
+    }
+
+    private static RaftCommand.Write prepareIncrement(UUID transaction, long delta) {
+        var step = new CasStep.Increment(KEY, delta, ExpiryChange.KEEP);
+        return new RaftCommand.Write(
+                new Command.Prepare(
+                        transaction,
+                        ANCHOR,
+                        new Command.CasBatch(List.of(step)),
+                        List.of(),
+                        false));
+    }
+
+    private CompletableFuture<CasGetResponse> startGet(RegionPeer region, Executor memoryReads) {
+        var response = new CompletableFuture<CasGetResponse>();
+        participant
+                .node()
+                .handler()
+                .execute(
+                        KvMethod.CAS_GET,
+                        CasGetRequest.newBuilder()
+                                .setContext(
+                                        RegionContext.newBuilder()
+                                                .setRegionId(region.id().value())
+                                                .setRegionEpoch(region.descriptor().getEpoch()))
+                                .setKey(ByteString.copyFrom(KEY.unsafeArray()))
+                                .build(),
+                        new RequestContext() {
+                            @Override
+                            public CallerIdentity caller() {
+                                return CallerIdentity.NODE;
+                            }
+
+                            @Override
+                            public Executor memoryReadExecutor() {
+                                return memoryReads;
+                            }
+                        },
+                        new Responder<>() {
+                            @Override
+                            public void respond(CasGetResponse result) {
+                                response.complete(result);
+                            }
+
+                            @Override
+                            public void fail(RequestFailure failure) {
+                                response.completeExceptionally(new AssertionError(failure));
+                            }
+                        });
+        return response;
     }
 
     @Test

@@ -20,9 +20,9 @@ public interface TransactionWriter {
     void put(Bytes key, Bytes value, Expiry expiry);
 
     /**
-     * Adds to a counter without reading it, so other writes of the counter cause no conflict. The
-     * format is that of {@link io.flaredb.client.CasKv#increment}, and a key that does not exist
-     * counts as 0.
+     * Adds to a counter without reading it, so other writes of the counter cause no conflict,
+     * unless an update or a transaction has reserved it. The format is that of {@link
+     * io.flaredb.client.CasKv#increment}, and a key that does not exist counts as 0.
      *
      * <p>A later get or scan in this transaction sees the sum, and conflicts like any read. A later
      * put or delete replaces the increment. If the value is not an integer, or the sum of the

@@ -44,6 +44,10 @@ public final class LockSet {
         }
     }
 
+    boolean isIncremented(Bytes key) {
+        return incremented.containsKey(key);
+    }
+
     void clear() {
         shared.clear();
         written.clear();

@@ -21,6 +21,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -42,6 +43,7 @@ public final class TransactionTable {
 
     private final TransactionRecords records;
     private volatile boolean hasLocks;
+    private final AtomicLong overtakingFinishes = new AtomicLong();
     private volatile Runnable onRelease = () -> {};
 
     // Guarded by this.
@@ -148,6 +150,15 @@ public final class TransactionTable {
         onRelease = action;
     }
 
+    /**
+     * Counts the increments that have finished while another one of the same key was prepared. That
+     * one may have committed first, in which case the stored sum is in no serial order. The count
+     * changes before such a sum can be read.
+     */
+    public long overtakingFinishes() {
+        return overtakingFinishes.get();
+    }
+
     /** Starts to guard a read of several keys. The caller must close the guard. */
     public synchronized ReadGuard guard(Footprint read) {
         ReadGuard guard = new ReadGuard(read, blocks(read));
@@ -204,6 +215,9 @@ public final class TransactionTable {
     public synchronized List<ExpiryEntry> remove(PreparedPart part) {
         parts.remove(part.command().id());
         locks.remove(part.footprint());
+        if (part.footprint().incrementedKeys().stream().anyMatch(locks::isIncremented)) {
+            overtakingFinishes.incrementAndGet();
+        }
         releasing.add(part.footprint());
         released.add(part);
         changes.add(records.part(part.command().id(), null));

@@ -164,7 +164,7 @@ final class KvAuthorizer {
                     case CommandResult.LeaseEnded unused -> false;
                     case CommandResult.LeaseResult unused -> false;
                     case CommandResult.TransactionResult unused -> false;
-                    case CommandResult.Conflict unused -> true;
+                    case CommandResult.Conflict conflict -> conflict.currentVersion() != 0;
                     case CommandResult.BatchSwapped unused -> true;
                     case CommandResult.BatchConflict unused -> true;
                     case CommandResult.Incremented unused -> true;

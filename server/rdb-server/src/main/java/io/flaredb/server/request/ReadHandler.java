@@ -42,17 +42,29 @@ final class ReadHandler {
             RegionPeer region,
             long snapshotInstalls,
             long epochVersion,
-            Footprint footprint) {
+            Footprint footprint,
+            long overtakingFinishes) {
+        /** Marks a get that is guarded like a read of several keys. */
+        static final long GUARDED = -1;
+
+        CheckedRead<R> withOvertakingFinishes(long count) {
+            return count == overtakingFinishes
+                    ? this
+                    : new CheckedRead<>(
+                            read, region, snapshotInstalls, epochVersion, footprint, count);
+        }
+
         TransactionTable transactions() {
             return region.stateMachine().transactions();
         }
 
         /**
-         * A get needs only the intents that precede it. A read of several keys must meet none while
-         * it runs.
+         * A get needs only the intents that precede it, unless later increments finish out of
+         * order. A read of several keys must meet none while it runs.
          */
         boolean needsGuard() {
-            return footprint != Footprint.NONE && read.fromMemory() == null;
+            return footprint != Footprint.NONE
+                    && (read.fromMemory() == null || overtakingFinishes == GUARDED);
         }
 
         /** Reads from storage, or throws {@link BlockedException}. */
@@ -89,6 +101,11 @@ final class ReadHandler {
             }
             checkNotRestoring();
             region.checkDataUnchanged(snapshotInstalls, epochVersion);
+            if (footprint != Footprint.NONE
+                    && !needsGuard()
+                    && overtakingFinishes != transactions().overtakingFinishes()) {
+                throw new BlockedException();
+            }
             return response;
         }
     }
@@ -160,8 +177,11 @@ final class ReadHandler {
     }
 
     /** An intent may belong to a transaction that has already committed in another region. */
-    private <R> void awaitIntents(
-            CheckedRead<R> checked, ReadRequest<R> request, boolean mayBlock) {
+    private <R> void awaitIntents(CheckedRead<R> begun, ReadRequest<R> request, boolean mayBlock) {
+        CheckedRead<R> checked =
+                begun.footprint() == Footprint.NONE
+                        ? begun
+                        : begun.withOvertakingFinishes(begun.transactions().overtakingFinishes());
         if (checked.footprint() == Footprint.NONE
                 || checked.needsGuard()
                 || !checked.transactions().blocks(checked.footprint())) {
@@ -180,8 +200,9 @@ final class ReadHandler {
                 });
     }
 
-    /** Repeats a read of several keys that has met an intent, ahead of new transactions. */
-    private <R> void retryAfterIntents(CheckedRead<R> checked, ReadRequest<R> request) {
+    /** Repeats a read that has met an intent, with a guard and ahead of new transactions. */
+    private <R> void retryAfterIntents(CheckedRead<R> blocked, ReadRequest<R> request) {
+        CheckedRead<R> checked = blocked.withOvertakingFinishes(CheckedRead.GUARDED);
         lockWaits
                 .read(
                         checked.transactions(),
@@ -214,6 +235,9 @@ final class ReadHandler {
                         request.context().hasResponseCapacity()
                                 ? checked.<@Nullable R>run(fromMemory)
                                 : null;
+            } catch (BlockedException ignored) {
+                retryAfterIntents(checked, request);
+                return;
             } catch (RuntimeException | Error e) {
                 fail(request, e);
                 return;
@@ -321,7 +345,8 @@ final class ReadHandler {
                 region,
                 region.metadata().snapshotInstallCount(),
                 epochVersion,
-                allowsAnyReplica(target) ? Footprint.NONE : read.footprint());
+                allowsAnyReplica(target) ? Footprint.NONE : read.footprint(),
+                0);
     }
 
     /** Such a read needs no ReadIndex and ignores intents. */

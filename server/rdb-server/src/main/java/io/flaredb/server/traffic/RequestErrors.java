@@ -32,7 +32,11 @@ public final class RequestErrors {
     public <R> void record(KvMethod<?, R> method, R response) {
         boolean isConflict =
                 switch (response) {
-                    case CompareAndSwapResponse swap -> swap.hasConflict();
+                    // A deletion or a change of the expiry reports a missing key as a conflict.
+                    case CompareAndSwapResponse swap ->
+                            swap.hasConflict()
+                                    && (method == KvMethod.COMPARE_AND_SWAP
+                                            || swap.getConflict().getCurrentVersion() != 0);
                     case CasBatchResponse batch -> batch.hasConflict();
                     case CommitResponse commit -> commit.hasConflict();
                     case null, default -> false;

@@ -22,6 +22,13 @@ final class LockWaiter<R> {
      */
     private static final Duration EXTENSION_RETRY_DELAY = Duration.ofMillis(100);
 
+    /**
+     * The state machine can also block a command for a reason that the lock table does not show.
+     */
+    private static final int IMMEDIATE_ATTEMPTS = 3;
+
+    private static final Duration RETRY_DELAY = Duration.ofMillis(10);
+
     final Footprint footprint;
     final @Nullable Command command; // null for a read
     final WaitPolicy policy;
@@ -37,6 +44,7 @@ final class LockWaiter<R> {
     private boolean delayedByReader;
     private long delayedUntilNanos;
     private long nextAttemptNanos;
+    private int attempts;
 
     LockWaiter(
             Footprint footprint,
@@ -98,6 +106,8 @@ final class LockWaiter<R> {
         running = true;
         if (command instanceof Command.Extension) {
             nextAttemptNanos = nowNanos + EXTENSION_RETRY_DELAY.toNanos();
+        } else if (++attempts >= IMMEDIATE_ATTEMPTS) {
+            nextAttemptNanos = nowNanos + RETRY_DELAY.toNanos();
         }
         return Futures.started(operation);
     }

@@ -527,6 +527,25 @@ abstract class TransactionContract {
     }
 
     @Test
+    void rerunsInsteadOfRejectingAnIncrementThatAnOutdatedReadHasCaused() {
+        int runs =
+                runsWith(
+                        tx -> {
+                            if (tx.get(Z).isEmpty()) {
+                                tx.increment(A, 1);
+                            }
+                        },
+                        () ->
+                                db.cas()
+                                        .batch(
+                                                List.of(
+                                                        CasOperation.put(A, utf8("text")),
+                                                        CasOperation.put(Z, Z))));
+
+        assertThat(runs).isEqualTo(2);
+    }
+
+    @Test
     void stalledBodyLosesItsReservation() {
         AtomicInteger runs = new AtomicInteger();
         commit(tx -> {

@@ -114,6 +114,7 @@ public final class TransactionRunner {
                                     : this.<Committed<T>>failIfConsistent(
                                             state,
                                             function.toOperationFailure(error),
+                                            1,
                                             priority,
                                             deadline))
                     .thenCompose(result -> result)
@@ -161,7 +162,7 @@ public final class TransactionRunner {
                                 ? CompletableFuture.completedFuture(
                                         new Committed<>(value, commit.timestamp()))
                                 : failIfConsistent(
-                                        state, rejectionOf(response), priority, deadline));
+                                        state, rejectionOf(response), 0, priority, deadline));
     }
 
     private static FlareDbException rejectionOf(CommitResponse response) {
@@ -173,12 +174,19 @@ public final class TransactionRunner {
     /**
      * Reports the failure of a run, or a conflict if the run may have seen a state that never
      * existed.
+     *
+     * @param consistentReads the number of reads that need no validation. One read is consistent by
+     *     itself, but not with what a later commit has found.
      */
     private <R> CompletableFuture<R> failIfConsistent(
-            ReadWriteSet state, Throwable failure, PriorityTracker priority, Deadline deadline) {
+            ReadWriteSet state,
+            Throwable failure,
+            int consistentReads,
+            PriorityTracker priority,
+            Deadline deadline) {
         CommitRequest reads = state.close(/* withWrites= */ false);
-        // One read is always consistent, but the validation also ends its reservation.
-        int maxUnvalidated = priority.timestamp() == 0 ? 1 : 0;
+        // The validation also ends the reservations.
+        int maxUnvalidated = priority.timestamp() == 0 ? consistentReads : 0;
         if (failure instanceof UnavailableException
                 || (reads.getOperationsCount() <= maxUnvalidated && reads.getRangesCount() == 0)) {
             return CompletableFuture.failedFuture(failure);
