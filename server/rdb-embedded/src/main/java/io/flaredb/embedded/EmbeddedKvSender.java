@@ -22,6 +22,7 @@ import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
@@ -126,6 +127,7 @@ final class EmbeddedKvSender implements KvSender {
                                     method,
                                     request.apply(region),
                                     context,
+                                    deadline,
                                     response -> result.apply(region, response));
                     return read.isDone()
                             ? read
@@ -150,7 +152,12 @@ final class EmbeddedKvSender implements KvSender {
                     }
                     Q request = write.request().apply(region, requestId);
                     return awaitWrite(
-                            execute(write.method(), request, Context.NON_BLOCKING, write.result()),
+                            execute(
+                                    write.method(),
+                                    request,
+                                    Context.NON_BLOCKING,
+                                    deadline,
+                                    write.result()),
                             write.outcome(),
                             deadline);
                 });
@@ -181,8 +188,12 @@ final class EmbeddedKvSender implements KvSender {
     }
 
     private <Q, R, T extends @Nullable Object> CompletableFuture<T> execute(
-            KvMethod<Q, R> method, Q request, Context context, Function<R, T> result) {
-        FutureResponder<R, T> responder = new FutureResponder<>(method, result);
+            KvMethod<Q, R> method,
+            Q request,
+            Context context,
+            Deadline deadline,
+            Function<R, T> result) {
+        FutureResponder<R, T> responder = new FutureResponder<>(method, deadline, result);
         try {
             node.handler().execute(method, request, context, responder);
         } catch (RuntimeException | Error e) { // a write may already have been proposed
@@ -197,11 +208,18 @@ final class EmbeddedKvSender implements KvSender {
     private final class FutureResponder<R, T extends @Nullable Object> implements Responder<R> {
         private final CompletableFuture<T> future = new CompletableFuture<>();
         private final KvMethod<?, R> method;
+        private final Deadline deadline;
         private final Function<R, T> result;
 
-        FutureResponder(KvMethod<?, R> method, Function<R, T> result) {
+        FutureResponder(KvMethod<?, R> method, Deadline deadline, Function<R, T> result) {
             this.method = method;
+            this.deadline = deadline;
             this.result = result;
+        }
+
+        @Override
+        public Duration timeout() {
+            return Duration.ofNanos(deadline.remainingNanos());
         }
 
         @Override

@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.LockWaitQueue;
@@ -13,6 +14,7 @@ import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.ObjLongConsumer;
@@ -77,7 +79,22 @@ public final class KeyDeadlineSource implements DeadlineSource {
     @Override
     public CompletableFuture<ApplyResult> propose(
             LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
-        return lockWaits.expire(tenure.transactions(), keys, () -> tenure.propose(command));
+        TransactionTable table = tenure.transactions();
+        List<Bytes> reserved = new ArrayList<>();
+        List<Bytes> free = new ArrayList<>();
+        keys.forEach(key -> (lockWaits.isReserved(table, key) ? reserved : free).add(key));
+        if (reserved.isEmpty()) {
+            return tenure.propose(command);
+        }
+        CompletableFuture<ApplyResult> delayed =
+                lockWaits.expire(
+                        table, reserved, () -> tenure.propose(new RaftCommand.Expire(reserved)));
+        return free.isEmpty()
+                ? delayed
+                : tenure.propose(new RaftCommand.Expire(free))
+                        .thenCombine(
+                                delayed,
+                                (first, last) -> new ApplyResult.Batch(List.of(first, last)));
     }
 
     @Override

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.region.RegionRouter;
+import java.time.Duration;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -22,8 +23,7 @@ record InFlightRequest<R>(
         long slowLogStartNanos,
         long regionId,
         Runnable countSuccess,
-        UnaryOperator<RegionError> addRoutes)
-        implements ReadRequest<R> {
+        UnaryOperator<RegionError> addRoutes) {
 
     InFlightRequest<R> withContext(RequestContext value) {
         return new InFlightRequest<>(
@@ -56,8 +56,13 @@ record InFlightRequest<R>(
                 error -> router.withCurrentRegions(error, key));
     }
 
-    @Override
-    public void succeed(R response) {
+    /** Returns the time for which the caller waits, or null if it has set no limit. */
+    @Nullable Duration timeout() {
+        Duration own = responder.timeout();
+        return own == null ? context.remainingTime() : own;
+    }
+
+    void succeed(R response) {
         metrics.recordSuccess(method, startNanos);
         countSuccess.run();
         logIfSlow(null);
@@ -65,8 +70,7 @@ record InFlightRequest<R>(
     }
 
     /** Completes the request with the region error or failure that an exception represents. */
-    @Override
-    public void fail(Throwable exception) {
+    void fail(Throwable exception) {
         RegionError error = RequestFailure.regionErrorOf(exception);
         if (error == null) {
             fail(RequestFailure.of(exception));
@@ -77,8 +81,7 @@ record InFlightRequest<R>(
         responder.respond(method.errorResponse(addRoutes.apply(error)));
     }
 
-    @Override
-    public void fail(RequestFailure failure) {
+    void fail(RequestFailure failure) {
         metrics.recordError(method, failure.code(), startNanos);
         logIfSlow(failure.code());
         responder.fail(failure);

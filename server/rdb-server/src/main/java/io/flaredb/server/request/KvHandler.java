@@ -228,6 +228,7 @@ public final class KvHandler {
         switch (operation) {
             case KvOperation.Read<R> read
                     when target.getPriority().getTimestamp() != 0
+                            && ReservingReadHandler.METHODS.contains(request.method())
                             && read.footprint() != Footprint.NONE
                             && !ReadHandler.allowsAnyReplica(target) ->
                     reservingReads.read(

@@ -52,7 +52,7 @@ sealed interface KvOperation<R> {
      * @param delay postpones the read after ReadIndex; null for no delay
      * @param isLongScan whether the read may visit many keys without reporting its progress
      * @param coveredRange returns the part of the footprint's range on which a response depends;
-     *     null if the footprint has no range
+     *     null unless the read is a CAS scan
      */
     record Read<R>(
             KeyScope scope,

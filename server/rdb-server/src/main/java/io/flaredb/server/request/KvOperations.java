@@ -423,8 +423,7 @@ final class KvOperations {
                                         ResponseMapper.count(
                                                 counter.apply(data, range.intersect(bounds)))),
                         footprint.apply(range))
-                .scanning(COUNT_PAGE_KEYS)
-                .covering(unused -> range);
+                .scanning(COUNT_PAGE_KEYS);
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {

@@ -39,6 +39,7 @@ final class ReadHandler {
     /** A read, and the state of the replica that must not change until the read has finished. */
     private record CheckedRead<R>(
             Read<R> read,
+            Consumer<R> onResponse,
             RegionPeer region,
             long snapshotInstalls,
             long epochVersion,
@@ -51,7 +52,13 @@ final class ReadHandler {
             return count == overtakingFinishes
                     ? this
                     : new CheckedRead<>(
-                            read, region, snapshotInstalls, epochVersion, footprint, count);
+                            read,
+                            onResponse,
+                            region,
+                            snapshotInstalls,
+                            epochVersion,
+                            footprint,
+                            count);
         }
 
         TransactionTable transactions() {
@@ -129,16 +136,25 @@ final class ReadHandler {
         this.onCorruption = onCorruption;
     }
 
-    <R> void read(RegionContext target, Read<R> read, ReadRequest<R> request) {
-        read(target, read, request, request.context().mayBlockCallingThread());
+    <R> void read(RegionContext target, Read<R> read, InFlightRequest<R> request) {
+        read(target, read, request, request.context().mayBlockCallingThread(), request::succeed);
     }
 
-    /** Executes a read that may block the calling thread only if {@code mayBlock} is true. */
-    <R> void read(RegionContext target, Read<R> read, ReadRequest<R> request, boolean mayBlock) {
+    /**
+     * Executes a read that may block the calling thread only if {@code mayBlock} is true.
+     *
+     * @param onResponse must complete the request. Only a failure completes it here.
+     */
+    <R> void read(
+            RegionContext target,
+            Read<R> read,
+            InFlightRequest<R> request,
+            boolean mayBlock,
+            Consumer<R> onResponse) {
         CheckedRead<R> checked;
         CompletableFuture<?> readIndex;
         try {
-            checked = begin(target, read);
+            checked = begin(target, read, onResponse);
             readIndex =
                     allowsAnyReplica(target)
                             ? NO_WAIT
@@ -177,7 +193,8 @@ final class ReadHandler {
     }
 
     /** An intent may belong to a transaction that has already committed in another region. */
-    private <R> void awaitIntents(CheckedRead<R> begun, ReadRequest<R> request, boolean mayBlock) {
+    private <R> void awaitIntents(
+            CheckedRead<R> begun, InFlightRequest<R> request, boolean mayBlock) {
         CheckedRead<R> checked =
                 begun.footprint() == Footprint.NONE
                         ? begun
@@ -201,7 +218,7 @@ final class ReadHandler {
     }
 
     /** Repeats a read that has met an intent, with a guard and ahead of new transactions. */
-    private <R> void retryAfterIntents(CheckedRead<R> blocked, ReadRequest<R> request) {
+    private <R> void retryAfterIntents(CheckedRead<R> blocked, InFlightRequest<R> request) {
         CheckedRead<R> checked = blocked.withOvertakingFinishes(CheckedRead.GUARDED);
         lockWaits
                 .read(
@@ -221,7 +238,8 @@ final class ReadHandler {
                 });
     }
 
-    private <R> void dispatch(CheckedRead<R> checked, ReadRequest<R> request, boolean mayBlock) {
+    private <R> void dispatch(
+            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
         Function<RegionPeer, @Nullable R> fromMemory = checked.read().fromMemory();
         Executor eventLoop = request.context().memoryReadExecutor();
         if (fromMemory == null || eventLoop == null) {
@@ -245,13 +263,14 @@ final class ReadHandler {
             if (response == null) {
                 schedule(checked, request, false);
             } else {
-                request.succeed(response);
+                checked.onResponse().accept(response);
             }
         });
     }
 
     /** Runs a read that may block, on this thread if that is allowed and otherwise on the pool. */
-    private <R> void schedule(CheckedRead<R> checked, ReadRequest<R> request, boolean mayBlock) {
+    private <R> void schedule(
+            CheckedRead<R> checked, InFlightRequest<R> request, boolean mayBlock) {
         if (mayBlock) {
             run(checked, request, ReadProgress.IGNORED);
             return;
@@ -269,7 +288,8 @@ final class ReadHandler {
         }
     }
 
-    private <R> void run(CheckedRead<R> checked, ReadRequest<R> request, ReadProgress progress) {
+    private <R> void run(
+            CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         try {
             respond(checked, request, progress);
         } catch (BlockedException ignored) {
@@ -279,7 +299,7 @@ final class ReadHandler {
 
     /** Completes the request, unless an intent blocks it or the pool postpones it. */
     private <R> void respond(
-            CheckedRead<R> checked, ReadRequest<R> request, ReadProgress progress) {
+            CheckedRead<R> checked, InFlightRequest<R> request, ReadProgress progress) {
         if (request.context().isCancelled()) {
             request.fail(CANCELLED);
             return;
@@ -314,20 +334,20 @@ final class ReadHandler {
             return;
         }
         if (hasCapacity || request.context().hasCapacityFor(response)) {
-            request.succeed(response);
+            checked.onResponse().accept(response);
         } else {
             request.fail(RegionErrors.serverIsBusy());
         }
     }
 
-    private void fail(ReadRequest<?> request, Throwable failure) {
+    private void fail(InFlightRequest<?> request, Throwable failure) {
         request.fail(failure); // first, because reporting corruption shuts the store down
         if (failure instanceof DataCorruptionException) {
             onCorruption.accept(failure);
         }
     }
 
-    private <R> CheckedRead<R> begin(RegionContext target, Read<R> read) {
+    private <R> CheckedRead<R> begin(RegionContext target, Read<R> read, Consumer<R> onResponse) {
         RegionPeer region =
                 allowsAnyReplica(target) ? router.replica(target) : router.leader(target);
         long epochVersion =
@@ -342,6 +362,7 @@ final class ReadHandler {
         read.scope().checkWithin(region);
         return new CheckedRead<>(
                 read,
+                onResponse,
                 region,
                 region.metadata().snapshotInstallCount(),
                 epochVersion,

@@ -10,9 +10,12 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.transaction.LockWaitQueue;
+import io.flaredb.server.transaction.ReservingRead;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,8 +26,12 @@ import org.jspecify.annotations.Nullable;
  * part. Never blocks. Thread-safe.
  */
 final class ReservingReadHandler {
-    /** After this many reads, a scan reserves its whole range until the next read has ended. */
-    private static final int MAX_PARTIAL_READS = 4;
+    /** These reads need the read permission for all that they reserve. */
+    static final Set<KvMethod<?, ?>> METHODS =
+            Set.of(KvMethod.CAS_GET, KvMethod.CAS_BATCH_GET, KvMethod.CAS_SCAN);
+
+    /** The last read of a scan is returned even if it exceeds the reserved part. */
+    private static final int MAX_SCAN_READS = 5;
 
     private static final RaftCommand.Write NO_OP =
             new RaftCommand.Write(new Command.DeleteCommitRecords(List.of()));
@@ -58,42 +65,26 @@ final class ReservingReadHandler {
             request.fail(e);
             return;
         }
-        var reserver =
-                lockWaits.newReserver(
-                        tenure.transactions(),
-                        target.getPriority(),
-                        mayWrite,
-                        request.context()::isCancelled);
-        if (read.footprint().ranges().isEmpty()) {
-            readAfter(
-                    reserver.reserve(read.footprint(), read.retainedBytes()),
-                    tenure,
-                    target,
-                    read,
-                    request);
-        } else {
-            reads.read(target, read, new Scan<>(tenure, target, read, reserver, request));
+        String user = request.context().caller().userName();
+        if (target.getPriority().getDurationMs() == 0) {
+            lockWaits.release(
+                    tenure.transactions(), target.getPriority().getTimestamp(), user, List.of());
+            reads.read(target, read, request);
+            return;
         }
-    }
-
-    private <R> void readAfter(
-            CompletableFuture<Boolean> reservation,
-            LeaderTenure tenure,
-            RegionContext target,
-            KvOperation.Read<R> read,
-            ReadRequest<R> request) {
-        reservation
-                .thenCompose(mayChange ->
-                        mayChange
-                                ? awaitEarlierWrites(tenure)
-                                : CompletableFuture.completedFuture(true))
-                .whenComplete((unused, failure) -> {
-                    if (failure == null) {
-                        reads.read(target, read, request, false); // this may be a Raft thread
-                    } else {
-                        request.fail(failure);
-                    }
-                });
+        ReservingRead reserving =
+                lockWaits.beginRead(
+                        target.getPriority(),
+                        user,
+                        mayWrite,
+                        request.context()::isCancelled,
+                        tenure::checkIsCurrent);
+        var execution = new Execution<>(tenure, target, read, reserving, request);
+        if (read.coveredRange() == null) {
+            execution.reserve(read.footprint(), 0, () -> execution.run(request::succeed));
+        } else {
+            execution.scan(null, 1);
+        }
     }
 
     /**
@@ -101,86 +92,69 @@ final class ReservingReadHandler {
      * flight would change a key just after its reserving read. A failed barrier costs at most one
      * conflict, and the read detects a lost leadership itself.
      */
-    private CompletableFuture<Boolean> awaitEarlierWrites(LeaderTenure tenure) {
-        return tenure.peer().proposer().isIdle()
+    private CompletableFuture<Boolean> awaitEarlierWrites(LeaderTenure tenure, boolean mayChange) {
+        return !mayChange || tenure.peer().proposer().isIdle()
                 ? CompletableFuture.completedFuture(true)
                 : admission
                         .propose(tenure, NO_OP, WriteAdmission.UNBATCHED, null, unused -> true)
                         .exceptionally(unused -> true);
     }
 
-    /** Receives the reads of one scan. They run in sequence, so the fields need no lock. */
-    private final class Scan<R> implements ReadRequest<R> {
+    /** The steps of one request. */
+    private final class Execution<R> {
         private final LeaderTenure tenure;
         private final RegionContext target;
         private final KvOperation.Read<R> read;
-        private final LockWaitQueue.Reserver reserver;
+        private final ReservingRead reserving;
         private final InFlightRequest<R> request;
-        private @Nullable KeyRange reserved; // null during the first read
-        private int completedReads;
 
-        Scan(
+        Execution(
                 LeaderTenure tenure,
                 RegionContext target,
                 KvOperation.Read<R> read,
-                LockWaitQueue.Reserver reserver,
+                ReservingRead reserving,
                 InFlightRequest<R> request) {
             this.tenure = tenure;
             this.target = target;
             this.read = read;
-            this.reserver = reserver;
+            this.reserving = reserving;
             this.request = request;
         }
 
-        @Override
-        public KvMethod<?, R> method() {
-            return request.method();
+        void run(Consumer<R> onResponse) {
+            reads.read(target, read, request, false, onResponse); // this may be a Raft thread
         }
 
-        @Override
-        public RequestContext context() {
-            return request.context();
-        }
-
-        @Override
-        public void succeed(R response) {
-            KeyRange whole = read.footprint().ranges().getFirst();
-            KeyRange covered = Objects.requireNonNull(read.coveredRange()).apply(response);
-            if (reserved != null) {
-                KeyRange kept = covered.intersect(reserved);
-                reserver.endScan(reserved, kept);
-                if (kept.equals(covered) || reserved.equals(whole)) {
+        void scan(@Nullable KeyRange reserved, int attempt) {
+            run(response -> {
+                KeyRange covered = Objects.requireNonNull(read.coveredRange()).apply(response);
+                if (attempt == MAX_SCAN_READS
+                        || (reserved != null && covered.intersect(reserved).equals(covered))) {
                     request.succeed(response);
                     return;
                 }
-            }
-            KeyRange next = ++completedReads < MAX_PARTIAL_READS ? covered : whole;
-            reserved = next;
-            int sizeBytes = next.startInclusive().size() + next.endExclusive().size();
-            readAfter(
-                    reserver.reserve(Footprint.reading(next), read.retainedBytes() + sizeBytes),
-                    tenure,
-                    target,
-                    read,
-                    this);
+                reserve(
+                        Footprint.reading(covered),
+                        covered.startInclusive().size() + covered.endExclusive().size(),
+                        () -> scan(covered, attempt + 1));
+            });
         }
 
-        @Override
-        public void fail(Throwable exception) {
-            abandon();
-            request.fail(exception);
-        }
-
-        @Override
-        public void fail(RequestFailure failure) {
-            abandon();
-            request.fail(failure);
-        }
-
-        private void abandon() {
-            if (reserved != null) {
-                reserver.endScan(reserved, null);
-            }
+        void reserve(Footprint keys, int extraBytes, Runnable next) {
+            lockWaits
+                    .reserve(
+                            tenure.transactions(),
+                            reserving,
+                            keys,
+                            read.retainedBytes() + extraBytes)
+                    .thenCompose(mayChange -> awaitEarlierWrites(tenure, mayChange))
+                    .whenComplete((unused, failure) -> {
+                        if (failure == null) {
+                            next.run();
+                        } else {
+                            request.fail(failure);
+                        }
+                    });
         }
     }
 }

@@ -115,7 +115,8 @@ record TransactionOperations(TransactionCoordinator coordinator, KvAuthorizer au
                         request.getParallel()
                                 ? WaitPolicy.HeldLocks.ANY_KEYS
                                 : WaitPolicy.HeldLocks.LOWER_KEYS,
-                        request.getPriority());
+                        request.getPriority(),
+                        request.getUser());
         return new Transact<>(
                 regionOf(request.getKey()),
                 request.getRequestId(),

@@ -79,6 +79,8 @@ final class WriteHandler {
                                         tenure.transactions(),
                                         write.command(),
                                         reservationId,
+                                        request.context().caller().userName(),
+                                        request.timeout(),
                                         () ->
                                                 checkLeasesAndPropose(
                                                         tenure, write, owner, request)));
@@ -114,6 +116,11 @@ final class WriteHandler {
             @Override
             public LeaderTenure tenure() {
                 return tenure;
+            }
+
+            @Override
+            public String user() {
+                return request.context().caller().userName();
             }
 
             @Override
@@ -167,6 +174,7 @@ final class WriteHandler {
                 tenure.transactions(),
                 write.command(),
                 policy,
+                request.timeout(),
                 () -> checkLeasesAndPropose(tenure, write, owner, request));
     }
 

@@ -274,6 +274,9 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
                 new StreamResponder<>(
                         this,
                         command.getId(),
+                        command.getTimeoutMs() <= 0
+                                ? null
+                                : Duration.ofMillis(command.getTimeoutMs()),
                         method,
                         batching,
                         ticket,

@@ -7,6 +7,7 @@ import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
 import io.flaredb.server.traffic.RequestErrors;
 import io.grpc.Status;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,6 +18,7 @@ import org.jspecify.annotations.Nullable;
 record StreamResponder<R>(
         ServerCommandStream stream,
         long commandId,
+        @Nullable Duration timeout,
         KvMethod<?, R> method,
         KvMethod.Batching<?, R> batching,
         @Nullable Ticket ticket,

@@ -133,7 +133,8 @@ final class CommitAttempt {
                 preparer.prepare(
                         tenure,
                         part,
-                        writer.with(WaitPolicy.ofCommit(held, plan.priority()))::write));
+                        writer.with(WaitPolicy.ofCommit(held, plan.priority(), writer.user()))
+                                ::write));
     }
 
     /** Waits for all votes, because an abort must not overtake a prepare. */
@@ -146,7 +147,12 @@ final class CommitAttempt {
             votes.add(
                     new PendingVote(
                             part,
-                            cluster.prepare(region, part, plan.priority(), /* parallel= */ true)));
+                            cluster.prepare(
+                                    region,
+                                    part,
+                                    plan.priority(),
+                                    writer.user(),
+                                    /* parallel= */ true)));
         }
         return CompletableFuture.allOf(
                         votes.stream().map(PendingVote::vote).toArray(CompletableFuture<?>[]::new))
@@ -229,7 +235,7 @@ final class CommitAttempt {
         }
         Command.Prepare part = plan.partIn(region, id, anchor);
         participants.add(region.startInclusive());
-        return cluster.prepare(region, part, plan.priority(), /* parallel= */ false)
+        return cluster.prepare(region, part, plan.priority(), writer.user(), /* parallel= */ false)
                 .handle((vote, failure) ->
                         failure == null
                                 ? onVote(region, part, vote)

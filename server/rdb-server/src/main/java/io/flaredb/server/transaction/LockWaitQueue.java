@@ -1,7 +1,6 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -23,7 +22,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
@@ -47,9 +45,9 @@ public final class LockWaitQueue {
     private final LongSupplier nanoClock;
     private final TieredMemoryBudget budget;
 
-    // In bytes. They are separate, so that users who may only read cannot displace the others.
-    private final Semaphore writerReservations;
-    private final Semaphore readerReservations;
+    // They are separate, so that users who may only read cannot displace the others.
+    private final ReservationBudget writerReservations;
+    private final ReservationBudget readerReservations;
 
     private final FinishBatcher finishes;
     private final Duration maxWait;
@@ -68,8 +66,8 @@ public final class LockWaitQueue {
         this.thread = thread;
         this.nanoClock = nanoClock;
         this.budget = new TieredMemoryBudget(maxBytes - maxBytes / 2);
-        this.writerReservations = new Semaphore((int) (maxBytes / 4));
-        this.readerReservations = new Semaphore((int) (maxBytes / 4));
+        this.writerReservations = new ReservationBudget((int) (maxBytes / 4));
+        this.readerReservations = new ReservationBudget((int) (maxBytes / 4));
         this.finishes = new FinishBatcher(thread);
         this.maxWait = maxWait;
         this.waitTime =
@@ -85,12 +83,14 @@ public final class LockWaitQueue {
     /**
      * Proposes a command once its keys are neither locked nor reserved.
      *
+     * @param timeout the time for which the caller waits, or null if it has set no limit
      * @param proposal is repeated if it fails with {@link BlockedException}
      */
     public <R> CompletableFuture<R> write(
             TransactionTable table,
             Command command,
             WaitPolicy policy,
+            @Nullable Duration timeout,
             Supplier<CompletableFuture<R>> proposal) {
         if (command instanceof Command.Finish finish
                 && finish.commit()
@@ -108,12 +108,12 @@ public final class LockWaitQueue {
                 || (policy.held() != WaitPolicy.HeldLocks.ANY_KEYS
                         && table.hasLocks()
                         && table.blocks(Footprint.of(command)))) {
-            return enqueue(table, command, policy, proposal);
+            return enqueue(table, command, policy, timeout, proposal);
         }
         return proposal.get()
                 .exceptionallyCompose(failure ->
                         Futures.unwrap(failure) instanceof BlockedException
-                                ? enqueue(table, command, policy, proposal)
+                                ? enqueue(table, command, policy, timeout, proposal)
                                 : CompletableFuture.failedFuture(failure));
     }
 
@@ -125,27 +125,34 @@ public final class LockWaitQueue {
             TransactionTable table,
             Command command,
             long reservationId,
+            String user,
+            @Nullable Duration timeout,
             Supplier<CompletableFuture<R>> proposal) {
         RegionWaitQueue queue = queues.get(table);
-        if (queue == null) {
-            return write(table, command, WaitPolicy.DEFAULT, proposal);
-        }
-        Rank rank = queue.rankOfHolder(reservationId, command);
-        return write(
-                        table,
-                        command,
-                        new WaitPolicy(WaitPolicy.HeldLocks.NONE, rank, false),
-                        proposal)
+        Rank rank = queue == null ? Rank.NONE : queue.rankOfHolder(reservationId, user, command);
+        var policy = new WaitPolicy(WaitPolicy.HeldLocks.NONE, rank, false);
+        return write(table, command, policy, timeout, proposal)
                 .thenApply(result -> {
-                    long version =
-                            result instanceof CompareAndSwapResponse swap
-                                    ? swap.getSwapped().getVersion()
-                                    : 0;
-                    var unused =
-                            RegionWaitQueue.tryExecute(
-                                    thread, () -> queue.release(rank, command, version));
+                    boolean hasSwapped =
+                            result instanceof CompareAndSwapResponse swap && swap.hasSwapped();
+                    release(table, reservationId, user, hasSwapped ? command.keys() : List.of());
                     return result;
                 });
+    }
+
+    /**
+     * Ends a user's reservation, if it exists.
+     *
+     * @param swapped the key that its update has just swapped, if any
+     */
+    public void release(
+            TransactionTable table, long reservationId, String user, List<Bytes> swapped) {
+        RegionWaitQueue queue = queues.get(table);
+        if (queue != null) {
+            var unused =
+                    RegionWaitQueue.tryExecute(
+                            thread, () -> queue.release(reservationId, user, swapped));
+        }
     }
 
     /**
@@ -161,25 +168,24 @@ public final class LockWaitQueue {
                 && queue.conflictOf(command, policy) == ReadReservations.Conflict.EXCLUSIVE;
     }
 
+    public boolean isReserved(TransactionTable table, Bytes key) {
+        RegionWaitQueue queue = queues.get(table);
+        return queue != null && queue.delays(new Command.CasDelete(key), WaitPolicy.DEFAULT);
+    }
+
     /**
-     * Proposes the expiry of keys once they are not reserved. It never fails without trying the
-     * proposal.
+     * Proposes the expiry of reserved keys once their reservations have ended. It never fails
+     * without trying the proposal.
      */
     public <R> CompletableFuture<R> expire(
             TransactionTable table, List<Bytes> keys, Supplier<CompletableFuture<R>> proposal) {
-        RegionWaitQueue queue = queues.get(table);
-        if (queue == null) {
-            return proposal.get();
-        }
         Command deletion =
                 new Command.CasBatch(keys.stream().<CasStep>map(CasStep.Remove::new).toList());
-        return !queue.delays(deletion, WaitPolicy.DEFAULT)
-                ? proposal.get()
-                : enqueue(table, deletion, WaitPolicy.DEFAULT, proposal)
-                        .exceptionallyCompose(failure ->
-                                Futures.unwrap(failure) instanceof BlockedException
-                                        ? proposal.get()
-                                        : CompletableFuture.failedFuture(failure));
+        return enqueue(table, deletion, WaitPolicy.DEFAULT, null, proposal)
+                .exceptionallyCompose(failure ->
+                        Futures.unwrap(failure) instanceof BlockedException
+                                ? proposal.get()
+                                : CompletableFuture.failedFuture(failure));
     }
 
     /**
@@ -194,7 +200,8 @@ public final class LockWaitQueue {
             Supplier<CompletableFuture<R>> read) {
         return enqueue(
                 table,
-                new LockWaiter<>(footprint, null, WaitPolicy.DEFAULT, read, nanoClock.getAsLong()),
+                new LockWaiter<>(
+                        footprint, null, WaitPolicy.DEFAULT, null, read, nanoClock.getAsLong()),
                 retainedBytes);
     }
 
@@ -208,78 +215,53 @@ public final class LockWaitQueue {
         return table.blocks(footprint) ? read(table, footprint, retainedBytes, () -> done) : done;
     }
 
-    /** Makes the reservations of one read request. */
-    public final class Reserver {
-        private final TransactionTable table;
-        private final TransactionPriority priority;
-        private final Semaphore memory;
-        private final BooleanSupplier isCancelled;
-        private final long startNanos = nanoClock.getAsLong();
-
-        private Reserver(
-                TransactionTable table,
-                TransactionPriority priority,
-                Semaphore memory,
-                BooleanSupplier isCancelled) {
-            this.table = table;
-            this.priority = priority;
-            this.memory = memory;
-            this.isCancelled = isCancelled;
-        }
-
-        /**
-         * Completes when the keys are reserved, with whether writes in flight may still change
-         * them. After reading a range, the caller must call {@link #endScan}.
-         */
-        public CompletableFuture<Boolean> reserve(Footprint footprint, int sizeBytes) {
-            int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
-            if (!memory.tryAcquire(waitingBytes)) {
-                return CompletableFuture.completedFuture(false); // the read reserves nothing
-            }
-            var read =
-                    new ReservingRead(
-                            priority, footprint, sizeBytes, memory, startNanos, isCancelled);
-            CompletableFuture<Boolean> granted = new CompletableFuture<>();
-            if (!RegionWaitQueue.tryExecute(thread, () -> queueOf(table).add(read, granted))) {
-                granted.completeExceptionally(new BlockedException());
-            }
-            return granted.whenComplete((unused, unused2) -> memory.release(waitingBytes));
-        }
-
-        /** Reduces a reserved range to the part that has been read, if any. */
-        public void endScan(KeyRange reserved, @Nullable KeyRange read) {
-            RegionWaitQueue queue = queues.get(table);
-            if (queue != null) {
-                queue.endScan(priority, reserved, read);
-            }
-        }
+    /** Begins a read with priority. Without the write permission, its reservations are shared. */
+    public ReservingRead beginRead(
+            TransactionPriority priority,
+            String user,
+            boolean mayWrite,
+            BooleanSupplier isCancelled,
+            Runnable checkTenure) {
+        reservingReads.increment();
+        ReservationBudget memory = mayWrite ? writerReservations : readerReservations;
+        return new ReservingRead(
+                priority, user, mayWrite, memory, nanoClock.getAsLong(), isCancelled, checkTenure);
     }
 
-    /** Begins a read with priority. Without the write permission, its reservations are shared. */
-    public Reserver newReserver(
-            TransactionTable table,
-            TransactionPriority priority,
-            boolean mayWrite,
-            BooleanSupplier isCancelled) {
-        reservingReads.increment();
-        return mayWrite
-                ? new Reserver(table, priority, writerReservations, isCancelled)
-                : new Reserver(
-                        table,
-                        priority.toBuilder().clearExclusive().build(),
-                        readerReservations,
-                        isCancelled);
+    /**
+     * Completes when the keys are reserved, with whether writes in flight may still change them.
+     * Without the memory to wait, the read reserves nothing.
+     */
+    public CompletableFuture<Boolean> reserve(
+            TransactionTable table, ReservingRead read, Footprint keys, int sizeBytes) {
+        int waitingBytes = sizeBytes + RequestMemoryBudget.REQUEST_OVERHEAD_BYTES;
+        if (!read.budget().tryAcquire(read.user(), waitingBytes)) {
+            return CompletableFuture.completedFuture(false);
+        }
+        CompletableFuture<Boolean> granted = new CompletableFuture<>();
+        if (!RegionWaitQueue.tryExecute(
+                thread, () -> queueOf(table).add(read, keys, sizeBytes, granted))) {
+            granted.completeExceptionally(new BlockedException());
+        }
+        return granted.whenComplete(
+                (unused, unused2) -> read.budget().release(read.user(), waitingBytes));
     }
 
     private <R> CompletableFuture<R> enqueue(
             TransactionTable table,
             Command command,
             WaitPolicy policy,
+            @Nullable Duration timeout,
             Supplier<CompletableFuture<R>> proposal) {
         return enqueue(
                 table,
                 new LockWaiter<>(
-                        Footprint.of(command), command, policy, proposal, nanoClock.getAsLong()),
+                        Footprint.of(command),
+                        command,
+                        policy,
+                        timeout,
+                        proposal,
+                        nanoClock.getAsLong()),
                 RaftCommandCodec.sizeOf(new RaftCommand.Write(command)));
     }
 

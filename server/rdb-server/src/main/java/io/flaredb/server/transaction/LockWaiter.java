@@ -4,8 +4,10 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.net.flow.Futures;
+import io.flaredb.server.region.RegionErrors;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -29,6 +31,9 @@ final class LockWaiter<R> {
 
     private static final Duration RETRY_DELAY = Duration.ofMillis(10);
 
+    /** A rejection needs this fraction of the caller's timeout to arrive in time. */
+    private static final int TIMEOUT_MARGIN_DIVISOR = 5;
+
     final Footprint footprint;
     final @Nullable Command command; // null for a read
     final WaitPolicy policy;
@@ -41,6 +46,7 @@ final class LockWaiter<R> {
     boolean running;
     boolean delayedByReservation;
     private final Supplier<CompletableFuture<R>> operation;
+    private final @Nullable Duration timeout; // of the caller
     private boolean delayedByReader;
     private long delayedUntilNanos;
     private long nextAttemptNanos;
@@ -50,11 +56,13 @@ final class LockWaiter<R> {
             Footprint footprint,
             @Nullable Command command,
             WaitPolicy policy,
+            @Nullable Duration timeout,
             Supplier<CompletableFuture<R>> operation,
             long nowNanos) {
         this.footprint = footprint;
         this.command = command;
         this.policy = policy;
+        this.timeout = timeout;
         this.operation = operation;
         this.startNanos = nowNanos;
         this.delayedUntilNanos = nowNanos;
@@ -93,9 +101,20 @@ final class LockWaiter<R> {
                 && nowNanos - delayedUntilNanos < delayedUntilNanos - startNanos;
     }
 
-    boolean hasTimedOut(Duration maxWait, long nowNanos) {
+    /** A caller that times out cannot know that its write had no effect, so this comes first. */
+    void rejectIfLate(Duration maxWait, long nowNanos) {
         Duration limit = policy.held() == WaitPolicy.HeldLocks.ANY_KEYS ? PARALLEL_WAIT : maxWait;
-        return !delayedByReservation && nowNanos - delayedUntilNanos > limit.toNanos();
+        if (!delayedByReservation && nowNanos - delayedUntilNanos > limit.toNanos()) {
+            reject();
+        } else if (timeout != null) {
+            long marginNanos = TimeUnit.NANOSECONDS.convert(timeout) / TIMEOUT_MARGIN_DIVISOR;
+            if (timeout.minusNanos(nowNanos - startNanos).minusNanos(marginNanos).isNegative()) {
+                result.completeExceptionally(
+                        RegionErrors.serverIsBusy(
+                                Duration.ofNanos(Math.max(0, marginNanos)),
+                                "a transaction or an update holds the key"));
+            }
+        }
     }
 
     boolean isDue(long nowNanos) {

@@ -89,13 +89,14 @@ final class ParticipantClient {
      * transaction again.
      */
     CompletableFuture<Vote> prepare(
-            KeyRange region, Command.Prepare part, long priority, boolean parallel) {
+            KeyRange region, Command.Prepare part, long priority, String user, boolean parallel) {
         Bytes command = Bytes.wrap(RaftCommandCodec.encode(new RaftCommand.Write(part)));
         var request =
                 TxnPrepareRequest.newBuilder()
                         .setKey(toProto(region.startInclusive()))
                         .setCommand(toProto(command))
                         .setPriority(priority)
+                        .setUser(user)
                         .setParallel(parallel);
         Duration timeout =
                 TIMEOUT.plusMillis(command.size() / SLOW_BYTES_PER_MILLISECOND)

@@ -8,14 +8,11 @@ import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +30,7 @@ final class ReadReservations {
     static final Duration MAX_SHARED = Duration.ofSeconds(2);
     static final Duration MAX_EXCLUSIVE = Duration.ofSeconds(5);
 
-    private static final int MAX_RESERVATIONS = 256; // per budget
+    private static final int MAX_RESERVATIONS = 256; // per user
     private static final int READ_OVERHEAD_BYTES = 128;
 
     /** The weakest kind of reservation that a write conflicts with. */
@@ -43,59 +40,46 @@ final class ReadReservations {
         EXCLUSIVE
     }
 
-    private static final class ReservedKeys {
-        final KeyRangeSet read = new KeyRangeSet();
-
-        /** The ranges of the scans in flight, which may end before they have read all of it. */
-        final List<KeyRange> scanning = new ArrayList<>();
-
-        boolean overlaps(List<Bytes> keys, List<KeyRange> ranges) {
-            return keys.stream().anyMatch(this::contains)
-                    || ranges.stream().anyMatch(this::overlaps);
-        }
-
-        private boolean contains(Bytes key) {
-            return read.contains(key) || scanning.stream().anyMatch(each -> each.contains(key));
-        }
-
-        private boolean overlaps(KeyRange range) {
-            return read.overlaps(range)
-                    || scanning.stream().anyMatch(each -> !each.intersect(range).isEmpty());
-        }
-
-        boolean isWrittenBy(Footprint write) {
-            return overlaps(write.writtenKeys(), write.writesRanges() ? write.ranges() : List.of());
-        }
-    }
-
     private static final class Reservation {
-        final ReservedKeys shared = new ReservedKeys();
-        final ReservedKeys exclusive = new ReservedKeys();
+        final KeyRangeSet shared = new KeyRangeSet();
+        final KeyRangeSet exclusive = new KeyRangeSet();
+
+        /** The keys of both kinds for which the user has the write permission. */
+        final KeyRangeSet writable = new KeyRangeSet();
+
+        final Rank rank;
         final long id;
-        final Semaphore budget;
+        final ReservationBudget budget;
         Duration maxDuration = MAX_SHARED;
         int sizeBytes;
         long expiresAtNanos;
         @Nullable UUID preparedAs;
 
-        Reservation(long id, Semaphore budget) {
+        Reservation(Rank rank, long id, ReservationBudget budget) {
+            this.rank = rank;
             this.id = id;
             this.budget = budget;
         }
 
-        boolean conflictsWith(Footprint write) {
-            return shared.isWrittenBy(write) || exclusive.isWrittenBy(write);
+        Conflict conflictOf(Footprint write, Rank writer, boolean ignoresShared) {
+            int order = rank.compareTo(writer);
+            if ((order < 0 || (order > 0 && writer.isByArrival()))
+                    && !ignoresShared
+                    && isWritten(shared, write)) {
+                return Conflict.SHARED;
+            }
+            return order < 0 && isWritten(exclusive, write) ? Conflict.EXCLUSIVE : Conflict.NONE;
         }
+    }
 
-        ReservedKeys keysOf(TransactionPriority priority) {
-            return priority.getExclusive() ? exclusive : shared;
-        }
+    private static boolean overlaps(KeyRangeSet reserved, List<Bytes> keys, List<KeyRange> ranges) {
+        return keys.stream().anyMatch(reserved::contains)
+                || ranges.stream().anyMatch(reserved::overlaps);
+    }
 
-        boolean tryGrow(int bytes) {
-            boolean fits = budget.tryAcquire(bytes + READ_OVERHEAD_BYTES);
-            sizeBytes += fits ? bytes + READ_OVERHEAD_BYTES : 0;
-            return fits;
-        }
+    private static boolean isWritten(KeyRangeSet reserved, Footprint write) {
+        return overlaps(
+                reserved, write.writtenKeys(), write.writesRanges() ? write.ranges() : List.of());
     }
 
     private final NavigableMap<Rank, Reservation> byRank = new TreeMap<>();
@@ -105,24 +89,28 @@ final class ReadReservations {
     }
 
     /** Adds a read to its owner's reservation, and restarts the duration. */
-    synchronized void add(Rank rank, ReservingRead read, long nowNanos) {
+    synchronized void add(
+            Rank rank, ReservingRead read, Footprint keys, int sizeBytes, long nowNanos) {
         if (!byRank.containsKey(rank)
-                && byRank.values().stream().filter(each -> each.budget == read.budget()).count()
+                && byRank.keySet().stream().filter(each -> each.user().equals(rank.user())).count()
                         >= MAX_RESERVATIONS) {
             return;
         }
         TransactionPriority priority = read.priority();
         Reservation reservation =
                 byRank.computeIfAbsent(
-                        rank, unused -> new Reservation(priority.getTimestamp(), read.budget()));
-        if (reservation.tryGrow(read.sizeBytes())) {
-            ReservedKeys keys = reservation.keysOf(priority);
-            read.footprint()
-                    .readKeys()
-                    .forEach(key -> keys.read.add(new KeyRange(key, key.next())));
-            keys.scanning.addAll(read.footprint().ranges());
+                        rank,
+                        unused -> new Reservation(rank, priority.getTimestamp(), read.budget()));
+        if (reservation.budget.tryAcquire(rank.user(), sizeBytes + READ_OVERHEAD_BYTES)) {
+            reservation.sizeBytes += sizeBytes + READ_OVERHEAD_BYTES;
+            List<KeyRange> ranges = new ArrayList<>(keys.ranges());
+            keys.readKeys().forEach(key -> ranges.add(new KeyRange(key, key.next())));
+            ranges.forEach((read.isExclusive() ? reservation.exclusive : reservation.shared)::add);
+            if (read.mayWrite()) {
+                ranges.forEach(reservation.writable::add);
+            }
         }
-        if (priority.getExclusive()) {
+        if (read.isExclusive()) {
             reservation.maxDuration = MAX_EXCLUSIVE;
         }
         reservation.preparedAs = null;
@@ -134,30 +122,21 @@ final class ReadReservations {
                                         reservation.maxDuration.toMillis()));
     }
 
-    /** Reduces the range that a scan has reserved to the part that it has read, if any. */
-    synchronized void endScan(
-            TransactionPriority priority, KeyRange reserved, @Nullable KeyRange read) {
-        Reservation reservation = byRank.get(rankOf(priority.getTimestamp()));
-        if (reservation != null
-                && reservation.keysOf(priority).scanning.remove(reserved)
-                && read != null
-                && reservation.tryGrow(read.startInclusive().size() + read.endExclusive().size())) {
-            reservation.keysOf(priority).read.add(read);
-        }
-    }
-
-    /** Returns the rank of the reservation with an ID, or {@link Rank#NONE} if there is none. */
-    synchronized Rank rankOf(long id) {
-        return byRank.entrySet().stream()
-                .filter(each -> each.getValue().id == id)
-                .map(Map.Entry::getKey)
+    /** Returns the rank of a user's reservation, or {@link Rank#NONE} if there is none. */
+    synchronized Rank rankOf(long id, String user) {
+        return byRank.values().stream()
+                .filter(each -> each.id == id && each.rank.user().equals(user))
+                .map(each -> each.rank)
                 .findFirst()
                 .orElse(Rank.NONE);
     }
 
-    /** Returns the ranks of the reservations that a write conflicts with. */
-    synchronized List<Rank> ranksAgainst(Footprint write) {
-        return byRank.keySet().stream().filter(rank -> isReservedBy(rank, write)).toList();
+    /** Returns the ranks of the reservations whose users may make a write themselves. */
+    synchronized List<Rank> ranksOfWriters(Footprint write) {
+        return byRank.values().stream()
+                .filter(each -> isWritten(each.writable, write))
+                .map(each -> each.rank)
+                .toList();
     }
 
     /** Ties a reservation to the locks of a prepare, which may have failed. */
@@ -168,70 +147,63 @@ final class ReadReservations {
         }
     }
 
-    /** Ends a reservation, and returns whether it existed. */
-    synchronized boolean release(Rank rank) {
-        Reservation reservation = byRank.remove(rank);
-        if (reservation != null) {
-            reservation.budget.release(reservation.sizeBytes);
-        }
-        return reservation != null;
+    synchronized void release(Rank rank) {
+        remove(each -> each.rank.equals(rank));
     }
 
     synchronized Conflict conflictOf(Footprint write, WaitPolicy policy) {
-        Conflict conflict = Conflict.NONE;
-        for (Reservation each : olderThan(policy.rank())) {
-            if (!policy.ignoresShared() && each.shared.isWrittenBy(write)) {
-                return Conflict.SHARED;
-            }
-            if (each.exclusive.isWrittenBy(write)) {
-                conflict = Conflict.EXCLUSIVE;
+        Conflict weakest = Conflict.NONE;
+        for (Reservation each : byRank.values()) {
+            Conflict conflict = each.conflictOf(write, policy.rank(), policy.ignoresShared());
+            if (conflict != Conflict.NONE && weakest != Conflict.SHARED) {
+                weakest = conflict;
             }
         }
-        return conflict;
+        return weakest;
     }
 
-    /** Returns whether an older reservation expects to write what a read would return. */
-    synchronized boolean excludes(Footprint read, Rank rank) {
-        return olderThan(rank).stream()
-                .anyMatch(each -> each.exclusive.overlaps(read.readKeys(), read.ranges()));
+    /**
+     * Returns whether an older reservation expects to write what a read would return. Updates do
+     * not queue behind a user who may only read, so they must not delay that user either.
+     */
+    synchronized boolean excludes(Footprint read, Rank rank, boolean mayWrite) {
+        return byRank.headMap(rank).values().stream()
+                .filter(each -> mayWrite || !each.rank.isByArrival())
+                .anyMatch(each -> overlaps(each.exclusive, read.readKeys(), read.ranges()));
     }
 
     /** Returns whether one reservation conflicts with a write. */
     synchronized boolean isReservedBy(Rank rank, Footprint write) {
         Reservation reservation = byRank.get(rank);
-        return reservation != null && reservation.conflictsWith(write);
+        return reservation != null
+                && reservation.conflictOf(write, Rank.NONE, false) != Conflict.NONE;
     }
 
-    private Collection<Reservation> olderThan(Rank rank) {
-        return byRank.headMap(rank).values();
-    }
-
-    synchronized void removeEnded(TransactionTable table, long nowNanos) {
-        remove(
-                byRank.values(),
-                each ->
-                        each.expiresAtNanos - nowNanos <= 0
-                                || (each.preparedAs != null
-                                        && table.part(each.preparedAs) == null));
+    /** A reservation does not expire while its own write is queued. */
+    synchronized void removeEnded(
+            TransactionTable table, Predicate<Rank> isWriting, long nowNanos) {
+        remove(each ->
+                (each.expiresAtNanos - nowNanos <= 0 && !isWriting.test(each.rank))
+                        || (each.preparedAs != null && table.part(each.preparedAs) == null));
     }
 
     /** Ends the reservations that have delayed a write for as long as they may. */
     synchronized void revokeOverdue(Footprint write, Rank rank, long waitedNanos) {
         if (waitedNanos >= MAX_SHARED.toNanos()) {
-            boolean endsExclusive = waitedNanos >= MAX_EXCLUSIVE.toNanos();
-            remove(
-                    olderThan(rank),
-                    each ->
-                            each.shared.isWrittenBy(write)
-                                    || (endsExclusive && each.exclusive.isWrittenBy(write)));
+            remove(each ->
+                    switch (each.conflictOf(write, rank, false)) {
+                        case NONE -> false;
+                        case SHARED -> true;
+                        case EXCLUSIVE -> waitedNanos >= MAX_EXCLUSIVE.toNanos();
+                    });
         }
     }
 
-    private void remove(Collection<Reservation> candidates, Predicate<Reservation> hasEnded) {
-        for (Iterator<Reservation> all = candidates.iterator(); all.hasNext(); ) {
+    private void remove(Predicate<Reservation> hasEnded) {
+        for (Iterator<Reservation> all = byRank.values().iterator(); all.hasNext(); ) {
             Reservation each = all.next();
             if (hasEnded.test(each)) {
-                each.budget.release(each.sizeBytes);
+                each.budget.release(each.rank.user(), each.sizeBytes);
                 all.remove();
             }
         }

@@ -1,18 +1,16 @@
 package io.flaredb.server.transaction;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.transaction.BlockedException;
 import io.flaredb.kv.transaction.Footprint;
 import io.flaredb.kv.transaction.LockSet;
 import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.net.flow.Futures;
-import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
@@ -24,7 +22,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The part of the {@link LockWaitQueue} that belongs to one region. Confined to its thread unless
@@ -37,12 +34,16 @@ final class RegionWaitQueue {
      * A read that waits to reserve its keys.
      *
      * @param keys the footprint, indexed
+     * @param sizeBytes the memory that the keys take from the budget
      * @param granted completes with whether writes in flight may still change the keys
      */
     private record WaitingRead(
-            ReservingRead read, Rank rank, LockSet keys, CompletableFuture<Boolean> granted) {}
-
-    private record Swap(List<Bytes> keys, long version) {}
+            ReservingRead read,
+            Rank rank,
+            Footprint footprint,
+            LockSet keys,
+            int sizeBytes,
+            CompletableFuture<Boolean> granted) {}
 
     private final TransactionTable table;
     private final ReadReservations reservations;
@@ -56,8 +57,8 @@ final class RegionWaitQueue {
     private boolean timerScheduled;
     private long lastArrival;
 
-    /** The write of an update, during the pass that hands its key to the next one. */
-    private @Nullable Swap lastSwap;
+    /** The key of an update, during the pass that hands it to the next one. */
+    private List<Bytes> justSwapped = List.of();
 
     /** Whether a new transaction may have to wait for one of the waiters. */
     private volatile boolean isContended = true;
@@ -93,28 +94,18 @@ final class RegionWaitQueue {
     }
 
     /** Any thread. */
-    Rank rankOfHolder(long id, Command write) {
-        Rank rank = reservations.rankOf(id);
+    Rank rankOfHolder(long id, String user, Command write) {
+        Rank rank = reservations.rankOf(id, user);
         return reservations.isReservedBy(rank, Footprint.of(write)) ? rank : Rank.NONE;
     }
 
-    /**
-     * Ends the reservation of an update whose write has been applied.
-     *
-     * @param version the key's version if the write has swapped it, and otherwise 0
-     */
-    void release(Rank rank, Command write, long version) {
-        if (reservations.release(rank) && version != 0) {
-            lastSwap = new Swap(write.keys(), version);
-        }
+    /** Ends a reservation, whose update has just swapped {@code swapped}, if that is not empty. */
+    void release(long id, String user, List<Bytes> swapped) {
+        Rank rank = reservations.rankOf(id, user);
+        reservations.release(rank);
+        justSwapped = rank.equals(Rank.NONE) ? List.of() : swapped;
         runPass();
-        lastSwap = null;
-    }
-
-    /** Any thread. */
-    void endScan(TransactionPriority priority, KeyRange reserved, @Nullable KeyRange read) {
-        reservations.endScan(priority, reserved, read);
-        wake();
+        justSwapped = List.of();
     }
 
     void add(LockWaiter<?> waiter) {
@@ -122,43 +113,51 @@ final class RegionWaitQueue {
         requestPass();
     }
 
-    void add(ReservingRead read, CompletableFuture<Boolean> granted) {
+    void add(
+            ReservingRead read,
+            Footprint footprint,
+            int sizeBytes,
+            CompletableFuture<Boolean> granted) {
         LockSet keys = new LockSet();
-        keys.add(read.footprint());
-        reads.add(new WaitingRead(read, rankOf(read), keys, granted));
+        keys.add(footprint);
+        reads.add(
+                new WaitingRead(
+                        read, rankOf(read, footprint, keys), footprint, keys, sizeBytes, granted));
         requestPass();
     }
 
     /** A retried or hedged read keeps the rank of its first request. */
-    private Rank rankOf(ReservingRead read) {
+    private Rank rankOf(ReservingRead read, Footprint footprint, LockSet keys) {
         long id = read.priority().getTimestamp();
         if (!read.priority().getByArrival()) {
-            return new Rank(id, 0);
+            return new Rank(id, 0, read.user());
         }
         Rank known =
                 reads.stream()
                         .filter(each -> each.read().priority().getTimestamp() == id)
                         .map(WaitingRead::rank)
+                        .filter(each -> each.user().equals(read.user()))
                         .findFirst()
-                        .orElseGet(() -> reservations.rankOf(id));
+                        .orElseGet(() -> reservations.rankOf(id, read.user()));
         return known.equals(Rank.NONE)
-                ? new Rank(youngestContender(read.footprint()).timestamp(), ++lastArrival)
+                ? new Rank(youngestWriter(footprint, keys), ++lastArrival, read.user())
                 : known;
     }
 
-    private Rank youngestContender(Footprint read) {
+    /**
+     * Returns the highest timestamp of the contenders that may write the keys. A user who may only
+     * read them could otherwise send all updates behind every future transaction.
+     */
+    private long youngestWriter(Footprint read, LockSet keys) {
         Footprint write = new Footprint(List.of(), read.readKeys(), Set.of(), read.ranges(), true);
-        LockSet written = new LockSet();
-        written.add(write);
-        List<Rank> ranks = new ArrayList<>(reservations.ranksAgainst(write));
+        List<Rank> ranks = new ArrayList<>(reservations.ranksOfWriters(write));
         reads.stream()
-                .filter(each -> each.keys().conflictsWith(write))
+                .filter(each -> each.read().mayWrite() && each.keys().conflictsWith(write))
                 .forEach(each -> ranks.add(each.rank()));
         waiters.stream()
-                .filter(each -> each.policy.hasPriority() && written.conflictsWith(each.footprint))
+                .filter(each -> each.policy.hasPriority() && keys.conflictsWith(each.footprint))
                 .forEach(each -> ranks.add(each.policy.rank()));
-        ranks.add(new Rank(0, 0));
-        return Collections.max(ranks);
+        return ranks.stream().mapToLong(Rank::timestamp).reduce(0, Math::max);
     }
 
     private void requestPass() {
@@ -189,12 +188,12 @@ final class RegionWaitQueue {
     private void runPass() {
         wakeScheduled.set(false);
         long nowNanos = nanoClock.getAsLong();
-        reservations.removeEnded(table, nowNanos);
+        reservations.removeEnded(table, this::isWriting, nowNanos);
         waiters.forEach(waiter -> waiter.checkReservations(reservations, nowNanos));
         startUnblocked(nowNanos);
         reads.sort(Comparator.comparing(WaitingRead::rank));
         reads.forEach(read -> advance(read, nowNanos));
-        reads.removeIf(each -> each.granted().isDone() && !each.read().awaitsRetry(nowNanos));
+        reads.removeIf(each -> each.granted().isDone());
         waiters.removeIf(waiter ->
                 waiter.result.isDone()
                         && !waiter.delayedByReservation
@@ -209,6 +208,11 @@ final class RegionWaitQueue {
         } else {
             scheduleCheck();
         }
+    }
+
+    private boolean isWriting(Rank rank) {
+        return waiters.stream()
+                .anyMatch(each -> !each.result.isDone() && each.policy.rank().equals(rank));
     }
 
     private void startUnblocked(long nowNanos) {
@@ -271,59 +275,61 @@ final class RegionWaitQueue {
                         }
                         wake();
                     });
-        } else if (waiter.hasTimedOut(maxWait, nowNanos)) {
-            waiter.reject();
+        } else {
+            waiter.rejectIfLate(maxWait, nowNanos);
         }
     }
 
     private void retry(LockWaiter<?> waiter) {
         waiter.running = false;
-        if (waiter.hasTimedOut(maxWait, nanoClock.getAsLong())) {
-            waiter.reject();
-        }
+        waiter.rejectIfLate(maxWait, nanoClock.getAsLong());
         requestPass();
     }
 
     private void advance(WaitingRead waiting, long nowNanos) {
         ReservingRead read = waiting.read();
+        try {
+            read.checkTenure().run();
+        } catch (RegionException ended) {
+            waiting.granted().completeExceptionally(ended);
+            return;
+        }
         if (thread.isShutdown() || nowNanos - read.startNanos() > read.maxWaitNanos()) {
             waiting.granted()
                     .completeExceptionally(
                             RegionErrors.serverIsBusy(
                                     Duration.ZERO,
                                     "older transactions or updates are waiting for the same keys"));
-        } else if (!reservations.excludes(read.footprint(), waiting.rank())
+        } else if (!reservations.excludes(waiting.footprint(), waiting.rank(), read.mayWrite())
                 && waiters.stream().noneMatch(write -> precedes(write, waiting, nowNanos))) {
             if (read.isCancelled().getAsBoolean()) { // it has kept the rank for a retry until now
                 waiting.granted().completeExceptionally(new BlockedException());
                 return;
             }
-            reservations.add(waiting.rank(), read, nowNanos);
+            reservations.add(
+                    waiting.rank(), read, waiting.footprint(), waiting.sizeBytes(), nowNanos);
             waiting.granted().complete(mayStillChange(waiting));
         }
     }
 
     /**
-     * All writes of a reserved key pass this queue. After an update has swapped the key, the
-     * waiting swaps of other versions must fail. Not waiting for them saves a log entry in each
-     * turn.
+     * All writes of a reserved key pass this queue, and the swaps that have waited for an update's
+     * swap are outdated. Not waiting for them saves a log entry in each turn.
      */
     private boolean mayStillChange(WaitingRead waiting) {
-        Swap last = lastSwap;
-        return last == null
-                || !last.keys().equals(waiting.read().footprint().readKeys())
+        return justSwapped.isEmpty()
+                || !justSwapped.equals(waiting.footprint().readKeys())
                 || waiters.stream()
-                        .filter(each -> waiting.keys().conflictsWith(each.footprint))
-                        .filter(each -> !each.result.isDone())
+                        .filter(each -> !(each.command instanceof Command.CompareAndSwap))
                         .anyMatch(each ->
-                                !(each.command instanceof Command.CompareAndSwap swap)
-                                        || swap.expectedVersion() == last.version());
+                                !each.result.isDone()
+                                        && waiting.keys().conflictsWith(each.footprint));
     }
 
     /** A run waits only for the writes that are older than itself, so such waits form no cycle. */
     private boolean precedes(LockWaiter<?> write, WaitingRead waiting, long nowNanos) {
         ReservingRead read = waiting.read();
-        boolean isShared = !read.priority().getExclusive();
+        boolean isShared = !read.isExclusive();
         boolean isEarlier =
                 write.delayedByReservation
                         ? (isShared || write.isWaiting())

@@ -15,6 +15,9 @@ public interface RegionWriter {
     /** Returns the tenure in which the request arrived. Commands are logged only in its term. */
     LeaderTenure tenure();
 
+    /** Returns the name of the request's user, or an empty string if it has none. */
+    String user();
+
     /** Returns a writer whose commands wait according to a policy. */
     RegionWriter with(WaitPolicy policy);
 

@@ -28,11 +28,11 @@ public record WaitPolicy(HeldLocks held, Rank rank, boolean ignoresShared) {
      * @param priority 0 for none, {@link #FIRST}, or a timestamp. A negated timestamp also ignores
      *     shared reservations.
      */
-    public static WaitPolicy ofCommit(HeldLocks held, long priority) {
+    public static WaitPolicy ofCommit(HeldLocks held, long priority, String user) {
         if (priority == 0) {
             return new WaitPolicy(held, Rank.NONE, false);
         }
-        Rank rank = priority == FIRST ? Rank.OLDEST : new Rank(Math.abs(priority), 0);
+        Rank rank = priority == FIRST ? Rank.OLDEST : new Rank(Math.abs(priority), 0, user);
         return new WaitPolicy(held, rank, priority < 0);
     }
 

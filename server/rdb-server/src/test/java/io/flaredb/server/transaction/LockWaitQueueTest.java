@@ -25,11 +25,15 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Timeout(60)
 class LockWaitQueueTest {
@@ -39,6 +43,7 @@ class LockWaitQueueTest {
     private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
     private final List<String> started = new CopyOnWriteArrayList<>();
     private final Command.Prepare holder = reader();
+    private final AtomicLong nowNanos = new AtomicLong();
     private TransactionTable table;
 
     @BeforeEach
@@ -78,6 +83,7 @@ class LockWaitQueueTest {
                 table,
                 new Command.CasPut(KEY, Bytes.wrap(new byte[2_000])),
                 WaitPolicy.DEFAULT,
+                null,
                 () -> CompletableFuture.completedFuture(started.add("put")));
     }
 
@@ -96,43 +102,142 @@ class LockWaitQueueTest {
                         table,
                         reader(),
                         WaitPolicy.DEFAULT,
+                        null,
                         () -> CompletableFuture.completedFuture(started.add("reader")));
         release();
         reader.join();
         assertThat(started).containsExactly("put", "reader");
     }
 
-    private CompletableFuture<Boolean> reserve(
-            LockWaitQueue queue, long id, boolean mayWrite, boolean isCancelled) {
-        var update =
-                TransactionPriority.newBuilder()
-                        .setTimestamp(id)
-                        .setByArrival(true)
-                        .setExclusive(true)
-                        .setDurationMs(5_000);
-        return queue.newReserver(table, update.build(), mayWrite, () -> isCancelled)
-                .reserve(Footprint.reading(List.of(KEY)), 1);
+    private static TransactionPriority.Builder transaction(long timestamp) {
+        return TransactionPriority.newBuilder()
+                .setTimestamp(timestamp)
+                .setExclusive(true)
+                .setDurationMs(5_000);
     }
 
-    private LockWaitQueue queueWithoutTime() {
+    private static TransactionPriority.Builder update(long id) {
+        return transaction(id).setByArrival(true);
+    }
+
+    /** Only the user "reader" lacks the write permission. */
+    private CompletableFuture<?> reserve(
+            LockWaitQueue queue, String user, TransactionPriority.Builder priority, Bytes key) {
+        var read =
+                queue.beginRead(
+                        priority.build(), user, !user.equals("reader"), () -> false, () -> {});
+        return afterPass(queue.reserve(table, read, Footprint.reading(List.of(key)), 1));
+    }
+
+    /** The first task of a request schedules a second, which runs the pass. */
+    private <T> T afterPass(T request) {
+        for (int i = 0; i < 2; i++) {
+            CompletableFuture.runAsync(() -> {}, thread).join();
+        }
+        return request;
+    }
+
+    private LockWaitQueue queueWithManualTime() {
         return new LockWaitQueue(
-                thread, () -> 0, 1 << 20, FOREVER, new MetricGroup(new SimpleMeterRegistry()));
+                thread,
+                nowNanos::get,
+                1 << 20,
+                FOREVER,
+                new MetricGroup(new SimpleMeterRegistry()));
+    }
+
+    private CompletableFuture<Boolean> writeOfUpdate(
+            LockWaitQueue queue, String user, long id, @Nullable Duration timeout) {
+        return afterPass(
+                queue.writeReserved(
+                        table,
+                        new Command.CasPut(KEY, KEY),
+                        id,
+                        user,
+                        timeout,
+                        () -> CompletableFuture.completedFuture(started.add(user))));
     }
 
     @Test
     void reservationWithoutWritePermissionIsShared() {
-        LockWaitQueue queue = queueWithoutTime();
-        reserve(queue, 1, false, false).join();
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "reader", transaction(1), KEY).join();
 
-        assertThat(reserve(queue, 2, true, false)).succeedsWithin(FOREVER);
+        assertThat(reserve(queue, "ann", transaction(2), KEY)).isCompleted();
     }
 
     @Test
     void readWhoseClientHasGoneReservesNothing() {
-        LockWaitQueue queue = queueWithoutTime();
-        assertThat(reserve(queue, 1, true, true)).failsWithin(FOREVER);
+        LockWaitQueue queue = queueWithManualTime();
+        var gone = queue.beginRead(update(1).build(), "ann", true, () -> true, () -> {});
+        assertThat(queue.reserve(table, gone, Footprint.reading(List.of(KEY)), 1))
+                .failsWithin(FOREVER);
 
-        assertThat(reserve(queue, 2, true, false)).succeedsWithin(FOREVER);
+        assertThat(reserve(queue, "ann", update(2), KEY)).isCompleted();
+    }
+
+    @Test
+    void readerCannotSendUpdatesBehindAllTransactions() {
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "reader", transaction(Long.MAX_VALUE), KEY).join();
+        reserve(queue, "ann", update(1), KEY).join();
+
+        assertThat(reserve(queue, "bob", transaction(5), KEY)).isNotDone();
+    }
+
+    @Test
+    void updateAndReaderCannotStarveEachOther() {
+        release();
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "ann", update(1), KEY).join();
+        assertThat(reserve(queue, "reader", transaction(5), KEY)).isCompleted();
+        var write = writeOfUpdate(queue, "ann", 1, null);
+        assertThat(write).isNotDone();
+
+        nowNanos.set(ReadReservations.MAX_SHARED.toNanos());
+        assertThat(write).succeedsWithin(FOREVER);
+    }
+
+    @Test
+    void userWhoGuessesATimestampCannotEndOrUseItsReservation() {
+        release();
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "ann", transaction(5), KEY).join();
+
+        queue.release(table, 5, "reader", List.of());
+        reserve(queue, "reader", transaction(5).setDurationMs(1), Bytes.utf8("other")).join();
+        nowNanos.set(Duration.ofSeconds(1).toNanos());
+
+        assertThat(writeOfUpdate(queue, "bob", 5, null)).isNotDone();
+        assertThat(writeOfUpdate(queue, "ann", 5, null)).succeedsWithin(FOREVER);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void userCannotExhaustTheReservationsOfOthers(boolean exclusive) {
+        LockWaitQueue queue = queueWithManualTime();
+        for (int id = 1; id <= 1_000; id++) {
+            var unused =
+                    reserve(queue, "bob", update(id).setExclusive(exclusive), Bytes.utf8("other"));
+        }
+
+        reserve(queue, "ann", update(1), KEY).join();
+
+        assertThat(queue.isReserved(table, KEY)).isTrue();
+    }
+
+    @Test
+    void writeBehindAReservationIsRejectedBeforeItsCallerTimesOut() {
+        release();
+        LockWaitQueue queue = queueWithManualTime();
+        reserve(queue, "ann", update(1), KEY).join();
+        var write = writeOfUpdate(queue, "bob", 2, Duration.ofSeconds(1));
+        assertThat(write).isNotDone();
+
+        nowNanos.set(Duration.ofMillis(900).toNanos());
+        assertThatThrownBy(write::join).hasMessageContaining("SERVER_IS_BUSY");
+        writeOfUpdate(queue, "ann", 1, null).join();
+        assertThat(afterPass(started)).containsExactly("ann");
     }
 
     @Test
@@ -145,6 +250,7 @@ class LockWaitQueueTest {
                                 table,
                                 new Command.CasPut(KEY, KEY),
                                 WaitPolicy.DEFAULT,
+                                null,
                                 () ->
                                         attempts.incrementAndGet() < 3
                                                 ? CompletableFuture.failedFuture(

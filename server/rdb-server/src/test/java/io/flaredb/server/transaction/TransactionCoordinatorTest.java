@@ -42,6 +42,11 @@ class TransactionCoordinatorTest {
             CompletableFuture<CommandResult> result)
             implements RegionWriter {
         @Override
+        public String user() {
+            return "";
+        }
+
+        @Override
         public RegionWriter with(WaitPolicy policy) {
             return this;
         }

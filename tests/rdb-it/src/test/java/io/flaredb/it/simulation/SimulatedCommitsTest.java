@@ -19,6 +19,7 @@ import io.flaredb.proto.kv.CasScanResponse;
 import io.flaredb.proto.kv.CommitResponse;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.TransactionPriority;
 import io.flaredb.server.region.RegionPeer;
@@ -189,6 +190,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
                             .setRegionEpoch(leader.descriptor().getEpoch())
                             .getPriorityBuilder()
                             .setTimestamp(2)
+                            .setDurationMs(100)
                             .setMaxWaitMs(100);
 
                     var late =
@@ -298,11 +300,18 @@ class SimulatedCommitsTest extends SimulatedScenario {
                 3,
                 () -> {
                     createRegions("a");
+                    List.of("q2", "q4").forEach(this::put);
                     complete(reserve("q0", 1, 1_000, true));
-                    var scan = reserveScan(2, 1, false, true); // the range is still empty
-                    assertThat(delayedPuts("q2")).isEmpty();
-                    assertThat(complete(scan).getEntriesCount()).isOne();
-                    assertThat(delayedPuts("q1", "q3")).containsExactly("q1");
+                    var scan = reserveScan(2, 1, false, true);
+                    cluster.world.run(SECOND / 10);
+                    complete(
+                            leaderOf("a")
+                                    .propose(
+                                            new RaftCommand.Write(
+                                                    new Command.CasDelete(Bytes.utf8("q2")))));
+                    assertThat(complete(scan).getEntries(0).getKey().toStringUtf8())
+                            .isEqualTo("q4");
+                    assertThat(delayedPuts("q3", "q5")).containsExactly("q3");
                 });
     }
 
@@ -387,7 +396,7 @@ class SimulatedCommitsTest extends SimulatedScenario {
     }
 
     @Test
-    void updateKeepsItsPlaceAfterTheLongestWaitOfARequest() {
+    void updateWaitsInALongQueueForAsLongAsItAsks() {
         simulate(
                 3,
                 () -> {
@@ -395,23 +404,16 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     for (int id = 1; id <= 3; id++) {
                         var unused = reserveForUpdate("a", id, 4_000);
                     }
-                    RegionPeer leader = leaderOf("a");
                     var request =
                             CasGetRequest.newBuilder()
                                     .setKey(ByteString.copyFromUtf8("a"))
-                                    .setContext(
-                                            contextOfUpdate(4, 4_000)
-                                                    .setRegionId(leader.id().value())
-                                                    .setRegionEpoch(
-                                                            leader.descriptor().getEpoch()));
-                    var handler = cluster.storeOf(leader).node().handler();
-                    var rejected = handler.executeAsNode(KvMethod.CAS_GET, request.build());
+                                    .setContext(contextOfUpdate(4, 4_000));
+                    request.getContextBuilder().getPriorityBuilder().setMaxWaitMs(20_000);
+                    var patient = send(KvMethod.CAS_GET, request.build(), "a");
                     cluster.world.run(8 * SECOND);
                     var later = reserveForUpdate("a", 5, 4_000);
-                    assertThatThrownBy(() -> complete(rejected))
-                            .hasMessageContaining("SERVER_IS_BUSY");
 
-                    complete(handler.executeAsNode(KvMethod.CAS_GET, request.build()));
+                    complete(patient);
                     assertThat(later).isNotDone();
                 });
     }
@@ -538,6 +540,125 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     assertThat(version("a")).isOne();
                     cluster.world.run(SECOND);
                     assertThat(version("a")).isZero();
+                });
+    }
+
+    @Test
+    void reservedKeyDoesNotDelayTheExpiryOfOthers() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    for (String key : List.of("a", "b", "c")) {
+                        var put =
+                                new Command.CasPut(
+                                        Bytes.utf8(key), Bytes.EMPTY, new ExpiryChange.After(500));
+                        var unused = leaderOf("a").propose(new RaftCommand.Write(put));
+                    }
+                    complete(reserveForUpdate("a", 1, 5_000));
+                    cluster.world.run(2 * SECOND);
+                    assertThat(List.of(version("a"), version("b"), version("c")))
+                            .containsExactly(1L, 0L, 0L);
+                });
+    }
+
+    @Test
+    void searchForTheKeysOfALeaseIgnoresAPriority() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    var request =
+                            LeaseKeysRequest.newBuilder()
+                                    .setContext(contextOfUpdate(1, 5_000))
+                                    .setLeaseId(ByteString.copyFrom(new byte[16]));
+                    complete(send(KvMethod.LEASE_KEYS, request.build(), "a"));
+                    assertThat(delayedPuts("a")).isEmpty();
+                });
+    }
+
+    @Test
+    void waitingUpdateLearnsOfALeaderTransferAtOnce() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserveForUpdate("a", 1, 5_000));
+                    RegionPeer leader = leaderOf("a");
+                    var request =
+                            CasGetRequest.newBuilder()
+                                    .setKey(ByteString.copyFromUtf8("a"))
+                                    .setContext(
+                                            contextOfUpdate(2, 5_000)
+                                                    .setRegionId(leader.id().value())
+                                                    .setRegionEpoch(
+                                                            leader.descriptor().getEpoch()));
+                    var waiting =
+                            cluster.storeOf(leader)
+                                    .node()
+                                    .handler()
+                                    .executeAsNode(KvMethod.CAS_GET, request.build());
+                    cluster.world.run(SECOND / 10);
+                    lead("a", 2);
+                    cluster.world.run(SECOND / 10);
+
+                    assertThat(waiting).isDone();
+                    assertThatThrownBy(waiting::join).hasMessageContaining("NOT_LEADER");
+                });
+    }
+
+    @Test
+    void releaseDoesNotWaitForItsTurn() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserveForUpdate("a", 1, 5_000));
+                    assertThat(reserveForUpdate("a", 2, 0)).isCompleted();
+                });
+    }
+
+    @Test
+    void reservationOutlastsTheWaitOfItsOwnWrite() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    complete(reserve("a", 1, 1_500, false));
+                    var first = reserveForUpdate("a", 2, 500);
+                    var swap = swapOfUpdate("a", 2, complete(first).getVersion()).build();
+                    var swapped = send(KvMethod.COMPARE_AND_SWAP, swap, "a");
+                    var second = reserveForUpdate("a", 3, 5_000);
+
+                    assertThat(complete(swapped).hasSwapped()).isTrue();
+                    assertThat(complete(second).getVersion()).isOne();
+                });
+    }
+
+    @Test
+    void scanToTheEndKeepsFastAppendersOut() {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a");
+                    var scan = reserveScan(1, 1_000, false, false);
+                    for (int i = 0; i < 500; i++) {
+                        RegionPeer leader = leaderOf("a");
+                        var request =
+                                CasPutRequest.newBuilder()
+                                        .setKey(ByteString.copyFromUtf8("q" + (100 + i)));
+                        request.getContextBuilder()
+                                .setRegionId(leader.id().value())
+                                .setRegionEpoch(leader.descriptor().getEpoch());
+                        var unused =
+                                cluster.storeOf(leader)
+                                        .node()
+                                        .handler()
+                                        .executeAsNode(KvMethod.CAS_PUT, request.build());
+                        cluster.world.run(SECOND / 1_000);
+                    }
+                    int found = complete(scan).getEntriesCount();
+                    assertThat(version("q" + (100 + found))).isZero();
                 });
     }
 }

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.transaction;
 
-import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
@@ -10,11 +9,9 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.operation.ArgumentValidator;
-import io.flaredb.client.internal.operation.AsyncCasClient;
 import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -22,12 +19,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 
 /**
  * Implements one run of a transaction with plain linearizable reads, which it merges with the run's
@@ -107,17 +102,13 @@ record OptimisticTransaction(
             if (range.isEmpty() || options.limit() == 0) {
                 return CompletableFuture.completedFuture(List.of());
             }
-            Set<Bytes> deleted =
-                    written.stream()
-                            .filter(KeyState::isDeleted)
-                            .map(KeyState::key)
-                            .collect(Collectors.toSet());
-            return scanStored(
-                            priority.readerOf(range),
-                            partsOf(range, deleted, options),
-                            deleted,
-                            options,
-                            new ArrayList<>())
+            // One entry beyond the maximum reveals an oversized scan.
+            long limit =
+                    Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
+                            + written.stream().filter(KeyState::isDeleted).count();
+            return priority.readerOf(range)
+                    .scanner()
+                    .scanAll(range, options.withLimit(limit), deadline)
                     .thenApply(stored -> {
                         List<VersionedEntry> visible = merge(stored, written, options);
                         KeyRange covered = coveredPart(range, visible, options);
@@ -129,49 +120,6 @@ record OptimisticTransaction(
                         return visible;
                     });
         });
-    }
-
-    /**
-     * A scan must read an extra entry for each of the run's deletes, and with priority it reserves
-     * all that it reads. The keys before and after the deletes are then scanned separately.
-     */
-    private List<KeyRange> partsOf(KeyRange range, Set<Bytes> deleted, ScanOptions options) {
-        if (deleted.isEmpty() || priority.timestamp() == 0) {
-            return List.of(range);
-        }
-        Bytes first = Collections.min(deleted);
-        Bytes end = Collections.max(deleted).next();
-        List<KeyRange> parts =
-                List.of(
-                        new KeyRange(range.startInclusive(), first),
-                        new KeyRange(first, end),
-                        new KeyRange(end, range.endExclusive()));
-        return options.reverse() ? Lists.reverse(parts) : parts;
-    }
-
-    /** Adds the entries of consecutive ranges to {@code stored}, until enough are not deleted. */
-    private CompletableFuture<List<VersionedEntry>> scanStored(
-            AsyncCasClient reader,
-            List<KeyRange> parts,
-            Set<Bytes> deleted,
-            ScanOptions options,
-            List<VersionedEntry> stored) {
-        // One entry beyond the maximum reveals an oversized scan.
-        long missing =
-                Math.min(options.limit(), SizeLimits.MAX_TRANSACTION_SCANNED_KEYS + 1)
-                        - stored.stream().filter(each -> !deleted.contains(each.key())).count();
-        if (parts.isEmpty() || missing <= 0) {
-            return CompletableFuture.completedFuture(stored);
-        }
-        KeyRange part = parts.get(0);
-        long limit = missing + deleted.stream().filter(part::contains).count();
-        return reader.scanner()
-                .scanAll(part, options.withLimit(limit), deadline)
-                .thenCompose(entries -> {
-                    stored.addAll(entries);
-                    return scanStored(
-                            reader, parts.subList(1, parts.size()), deleted, options, stored);
-                });
     }
 
     private static List<VersionedEntry> merge(
