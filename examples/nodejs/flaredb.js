@@ -79,17 +79,26 @@ export class FlareDb {
     const request = { name: Buffer.from(name), ttlMs, value: value === undefined ? undefined : Buffer.from(value) };
     const { lock, token } = await this.#call("lock", "Acquire", request, Infinity);
     let heldUntil = 0;
-    const isHeld = () => performance.now() < heldUntil;
+    let sent;
+    const released = new AbortController();
+    const isHeld = () => !released.signal.aborted && performance.now() < heldUntil;
     const renew = async () => {
-      const sent = performance.now();
-      heldUntil = (await this.#call("lock", "Renew", lock)).held ? sent + ttlMs : 0;
+      sent = performance.now();
+      const { held } = await this.#call("lock", "Renew", lock);
+      heldUntil = held ? sent + ttlMs : 0;
+      return held;
+    };
+    // One renewal at a time, so that a delayed response cannot revive a lost lock.
+    const keepRenewing = async () => {
+      do {
+        await sleep(Math.max(0, sent + ttlMs / 3 - performance.now()), undefined, { signal: released.signal });
+      } while (await renew().catch(() => true)); // After failures, isHeld() becomes false.
     };
     await renew();
     if (!isHeld()) return this.lock(name, { ttlMs, value });
-    const renewals = setInterval(() => renew().catch(() => {}), ttlMs / 3); // After failures, isHeld() becomes false.
+    keepRenewing().catch(() => {}); // release() aborts it.
     const release = async () => {
-      clearInterval(renewals);
-      heldUntil = ttlMs = 0;
+      released.abort();
       await this.#call("lock", "Release", lock);
     };
     return { token: BigInt(token), isHeld, release };

@@ -83,7 +83,7 @@ class FlareDb:
         while True:
             grant = self._call("FlareLock/Acquire", request, locks.AcquireLockResponse, timeout=math.inf)
             lock = HeldLock(self, grant, ttl)
-            if lock.renew():
+            if lock.renew() and lock.is_held():
                 break
         threading.Thread(target=lock.keep_renewing, daemon=True).start()
         try:
@@ -153,12 +153,13 @@ class HeldLock:
         self._sent = time.monotonic()
         held = self._db._call("FlareLock/Renew", self._handle, locks.RenewLockResponse).held
         self._held_until = self._sent + self._ttl if held else 0
-        return self.is_held()
+        return held
 
     def keep_renewing(self):
         while not self.released.wait(self._sent + self._ttl / 3 - time.monotonic()):
             with contextlib.suppress(grpc.RpcError):  # After failures, is_held() becomes false.
-                self.renew()
+                if not self.renew():
+                    return
 
 
 def new_session(min_start_ms=0):

@@ -3,6 +3,7 @@ package io.flaredb.server;
 import com.google.common.collect.Comparators;
 import com.google.common.collect.Iterables;
 import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.bytes.internal.HeapBudget;
 import io.flaredb.client.internal.store.ClusterClient;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.TargetHostCheck;
@@ -212,8 +213,8 @@ public final class StoreServer implements AutoCloseable {
                 new LockProxy(
                         cluster.newLocks(),
                         proxy,
-                        options.watchLimits(),
-                        options.environment().newMetricGroup());
+                        HeapBudget.GRPC_LOCKS.bytes(),
+                        options.environment());
         options.environment().statuses().add(this::status);
     }
 

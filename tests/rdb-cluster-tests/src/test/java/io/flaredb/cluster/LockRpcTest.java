@@ -4,28 +4,42 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.reflect.Reflection;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.remote.RemoteBackend;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.store.BackendClusterClient;
 import io.flaredb.client.internal.store.ClusterClient;
+import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.ClientThreads;
 import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.recipe.DistributedLock;
 import io.flaredb.client.recipe.ElectedLeader;
 import io.flaredb.client.recipe.Election;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.net.HostAndPort;
+import io.flaredb.net.flow.Timer;
 import io.flaredb.proto.kv.AcquireLockRequest;
 import io.flaredb.proto.kv.AcquireLockResponse;
 import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.LockHandle;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RenewLockResponse;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
-import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.server.proxy.KvProxy;
+import io.flaredb.server.proxy.LockProxy;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
 import io.grpc.Channel;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
@@ -34,8 +48,13 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.function.IntFunction;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -146,13 +165,7 @@ class LockRpcTest {
                             return true;
                         }
                     };
-            var call =
-                    client.newLocks()
-                            .acquire(
-                                    request().build(),
-                                    RegionContext.getDefaultInstance(),
-                                    "test",
-                                    cancellation);
+            var call = acquire(client, cancellation);
             awaitWaiters(1);
 
             held.close();
@@ -160,6 +173,33 @@ class LockRpcTest {
             assertThatThrownBy(call::get).hasMessageContaining("the call has ended");
             await().until(() -> db.cas().get(name).isEmpty());
         }
+    }
+
+    @Test
+    void valuesOfWaitersDoNotUseTheConnectionForRenewals() throws Exception {
+        Timer timer = new Timer("test-timer");
+        Backend remote =
+                new RemoteBackend(
+                        cluster.placementAddress(),
+                        /* endpointsOnly= */ false,
+                        new ClientIdentity(InsecureChannelCredentials.create(), null, "test"),
+                        ClientMetrics.NONE,
+                        ClientThreads.unshared(null),
+                        timer);
+        Set<String> used = ConcurrentHashMap.newKeySet();
+        Backend recording =
+                Reflection.newProxy(
+                        Backend.class,
+                        (proxy, method, arguments) -> {
+                            used.add(method.getName());
+                            return method.invoke(remote, arguments);
+                        });
+        try (var client =
+                new BackendClusterClient(recording, new ForwardingTest.NoRegions(), timer)) {
+            assertThat(acquire(client, new CompletableFuture<>()).get().hasLock()).isTrue();
+        }
+
+        assertThat(used).contains("watches").doesNotContain("lockWatches");
     }
 
     @Test
@@ -192,6 +232,28 @@ class LockRpcTest {
         db.cas().delete(name, held.getToken());
 
         assertThat(isHeld(held)).isFalse();
+    }
+
+    @Test
+    void renewalReportsAnOverwrittenKeyAlthoughItKeepsTheLease() {
+        AcquireLockResponse held = locks.acquire(request().build());
+        LeaseId lease = holder().lease().orElseThrow();
+
+        db.cas().put(name, Bytes.utf8("overwritten"));
+
+        assertThat(holder().lease()).contains(lease);
+        assertThat(isHeld(held)).isFalse();
+    }
+
+    @Test
+    void unrelatedKeysInTheRangeOfTheQueueDoNotBlockIt() throws Exception {
+        HeldLock held = javaLock().acquire();
+        putKeys(600, i -> "\0a" + i);
+        Future<AcquireLockResponse> waiting = enqueue(request());
+
+        db.cas().delete(name, held.token()); // without a handoff, only the view shows a free lock
+
+        assertThat(isHeld(waiting.get(30, TimeUnit.SECONDS))).isTrue();
     }
 
     @Test
@@ -238,7 +300,9 @@ class LockRpcTest {
         long token = second.get().getToken();
         assertThat(election.leader()).contains(new ElectedLeader(Bytes.utf8("grpc"), token));
         db.cas().put(name, token, Bytes.utf8("proclaimed"));
-        assertThat(isHeld(second.get())).isTrue();
+        LockHandle proclaimed =
+                second.get().getLock().toBuilder().setToken(holder().version()).build();
+        assertThat(locks.renew(proclaimed).getHeld()).isTrue();
 
         locks.release(second.get().getLock());
         assertThat(third.get().token()).isGreaterThan(token);
@@ -246,24 +310,66 @@ class LockRpcTest {
     }
 
     @Test
-    void storeBoundsItsWaitersAndStillServesTheHolder() throws Exception {
-        AcquireLockResponse held = locks.acquire(request().build());
-        StoreOptions options =
-                LocalCluster.DEFAULTS.withWatchLimits(WatchLimits.DEFAULT.withMaxWatches(2));
-        try (StoreServer gateway = startGateway("bounded", options)) {
-            ManagedChannel channel = connect(gateway.address().toString());
-            var stub = FlareLockGrpc.newBlockingStub(channel);
-            Future<AcquireLockResponse> first = enqueue(channel, request());
-            var unused = enqueue(channel, request());
+    void storeBoundsTheMemoryOfCallsAndStillServesTheHolder() throws Exception {
+        LockHandle held = locks.acquire(request().build()).getLock();
+        try (var store = new SmallStore()) {
+            List<CompletableFuture<AcquireLockResponse>> calls = new ArrayList<>();
+            for (String user : List.of("alice", "alice", "alice", "bob")) {
+                calls.add(store.acquire(user, request()));
+                awaitWaiters(calls.size());
+                if (calls.size() == 3) {
+                    assertThatThrownBy(store.acquire("alice", request())::get)
+                            .hasMessageContainingAll("RESOURCE_EXHAUSTED", "too many calls");
+                }
+            }
+            assertThatThrownBy(store.acquire("carol", request())::get)
+                    .hasMessageContainingAll("RESOURCE_EXHAUSTED", "the maximum is 48000 bytes");
 
-            assertThatThrownBy(() -> stub.acquire(request().build()))
-                    .hasMessageContainingAll(
-                            "RESOURCE_EXHAUSTED", "the maximum for all callers is 2");
+            var renewal = new Result<RenewLockResponse>();
+            store.locks.renew(held, () -> CallerIdentity.user("alice"), renewal);
+            assertThat(renewal.get().getHeld()).isTrue();
+            locks.release(held);
+            assertThat(calls.getFirst().get().hasLock()).isTrue();
+            assertThat(store.acquire("alice", request().setTimeoutMs(0)).get().hasLock()).isFalse();
+        }
+    }
 
-            assertThat(stub.renew(held.getLock()).getHeld()).isTrue();
-            stub.release(held.getLock());
-            assertThat(first.get().hasLock()).isTrue();
-            assertThat(stub.acquire(request().setTimeoutMs(0).build()).hasLock()).isFalse();
+    @Test
+    void valueThatExceedsTheMemoryOfCallsIsServedAloneAndNotKeptInTheView() throws Exception {
+        HeldLock held = javaLock().acquire();
+        var large = request().setValue(ByteString.copyFrom(new byte[100_000]));
+        try (var store = new SmallStore()) {
+            Future<AcquireLockResponse> first = store.acquire("alice", large);
+            awaitWaiters(1);
+            assertThatThrownBy(store.acquire("bob", large)::get)
+                    .hasMessageContaining("RESOURCE_EXHAUSTED");
+
+            held.close();
+
+            assertThat(isHeld(first.get())).isTrue();
+        }
+    }
+
+    @Test
+    void forgedWaitersThatExceedTheUsersMemoryForViewsFailTheCall() throws Exception {
+        HeldLock held = javaLock().acquire();
+        // About 21,000 bytes fit the store but not the user. The keys that follow are no waiters,
+        // so the window starts at the front.
+        int forged = 21_000 / (128 + name.size() + 57);
+        putKeys(forged, i -> "\0waiter/%016x-%032x".formatted(0, i + 1));
+        putKeys(4, i -> "\0waiter/%016x.%d".formatted(0, i));
+        try (var store = new SmallStore()) {
+            assertThatThrownBy(() -> store.acquire("alice", request()).get(30, TimeUnit.SECONDS))
+                    .hasMessageContainingAll("RESOURCE_EXHAUSTED", "too many keys");
+            awaitWaiters(forged + 4);
+
+            // The failed view has freed its memory, and unrelated keys need none.
+            db.cas().deleteRange(waiterKeys());
+            putKeys(600, i -> "\0a" + i);
+            Future<AcquireLockResponse> waiting = store.acquire("alice", request());
+            awaitWaiters(1);
+            held.close();
+            assertThat(isHeld(waiting.get())).isTrue();
         }
     }
 
@@ -276,6 +382,48 @@ class LockRpcTest {
         assertThatThrownBy(() ->
                         locks.release(LockHandle.newBuilder().setName(request().getName()).build()))
                 .hasMessageContainingAll("INVALID_ARGUMENT", "lease");
+    }
+
+    /** Has the memory for four calls, and 24,000 bytes for views. */
+    private final class SmallStore implements AutoCloseable {
+        private final ClusterClient client =
+                ClusterClient.connect(
+                        List.of(HostAndPort.parse(cluster.placementAddress())),
+                        InsecureChannelCredentials.create(),
+                        new ForwardingTest.NoRegions());
+        private final LockProxy locks =
+                new LockProxy(
+                        client.newLocks(),
+                        new KvProxy(client, () -> 0, 1 << 20),
+                        72_000,
+                        ServerEnvironment.DEFAULT);
+
+        CompletableFuture<AcquireLockResponse> acquire(
+                String user, AcquireLockRequest.Builder request) {
+            var result = new Result<AcquireLockResponse>();
+            locks.acquire(
+                    request.build(), CallerIdentity.user(user), new CompletableFuture<>(), result);
+            return result;
+        }
+
+        @Override
+        public void close() {
+            locks.close();
+            client.close();
+        }
+    }
+
+    private static final class Result<R> extends CompletableFuture<R> implements Responder<R> {
+        @Override
+        public void respond(R response) {
+            complete(response);
+        }
+
+        @Override
+        public void fail(RequestFailure failure) {
+            completeExceptionally(
+                    new IllegalStateException(failure.code() + ": " + failure.message()));
+        }
     }
 
     private StoreServer startGateway(String subdirectory, StoreOptions options) {
@@ -309,6 +457,26 @@ class LockRpcTest {
                 FlareLockGrpc.newFutureStub(channel).acquire(request.build());
         awaitWaiters(before + 1);
         return call;
+    }
+
+    private Future<AcquireLockResponse> acquire(
+            ClusterClient client, CompletableFuture<?> cancellation) {
+        return client.newLocks()
+                .acquire(
+                        request().build(),
+                        RegionContext.getDefaultInstance(),
+                        "test",
+                        change -> {},
+                        key -> {},
+                        cancellation);
+    }
+
+    private void putKeys(int count, IntFunction<String> suffix) {
+        IntStream.range(0, count)
+                .mapToObj(i -> name.concat(Bytes.utf8(suffix.apply(i))))
+                .map(key -> db.cas().async().put(key, Bytes.EMPTY))
+                .toList()
+                .forEach(CompletableFuture::join);
     }
 
     private DistributedLock javaLock() {

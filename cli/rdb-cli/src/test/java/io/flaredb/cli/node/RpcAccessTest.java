@@ -22,6 +22,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.node.NodeDirectory;
 import io.flaredb.node.NodeServer;
@@ -34,6 +35,7 @@ import io.flaredb.proto.auth.CreateUserRequest;
 import io.flaredb.proto.auth.GetPolicyRequest;
 import io.flaredb.proto.auth.Grant;
 import io.flaredb.proto.auth.GrantPermissionRequest;
+import io.flaredb.proto.auth.GrantRoleRequest;
 import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.auth.RevokeRoleRequest;
 import io.flaredb.proto.auth.RevokeTokenRequest;
@@ -583,6 +585,61 @@ class RpcAccessTest {
             assertThatThrownBy(() -> locks.renew(own)).hasMessageContaining("PERMISSION_DENIED");
             locks.release(own);
             assertThat(alice.renew(others).getHeld()).isTrue();
+        }
+    }
+
+    @Test
+    void userWhoMayOnlyReadNeitherRenewsNorReceivesALock() throws Exception {
+        createUser("demoted", "app/");
+        Grant.Builder grant = Grant.newBuilder().setPrefix(copyFromUtf8("app/demoted"));
+        auth.createRole(CreateRoleRequest.newBuilder().setRole("lock-reader").build());
+        auth.grantPermission(
+                GrantPermissionRequest.newBuilder()
+                        .setRole("lock-reader")
+                        .setGrant(grant.setPermission(Permission.PERMISSION_READ))
+                        .build());
+        auth.grantRole(
+                GrantRoleRequest.newBuilder().setUser("demoted").setRole("lock-reader").build());
+        Channel channel = connect(1, ca.client("demoted").channelCredentials());
+        var locks = FlareLockGrpc.newBlockingStub(channel);
+        LockHandle own = locks.acquire(lockRequest("app/demoted/own").build()).getLock();
+
+        try (FlareDb admin = javaClient("admin")) {
+            Bytes name = Bytes.utf8("app/demoted/awaited");
+            KeyRange keys = KeyRange.startingWith(name);
+            HeldLock held = admin.recipes().lock(name, Duration.ofMinutes(10)).acquire();
+            var waiting =
+                    FlareLockGrpc.newFutureStub(channel)
+                            .acquire(lockRequest("app/demoted/awaited").build());
+            await().until(() -> admin.cas().count(keys) == 2);
+
+            auth.revokeRole(
+                    RevokeRoleRequest.newBuilder().setUser("demoted").setRole("demoted").build());
+
+            held.close(); // a handoff needs no write of the waiter
+
+            assertThatThrownBy(waiting::get).hasMessageContainingAll("PERMISSION_DENIED", "write");
+            await().until(() -> admin.cas().count(keys) == 0);
+        }
+        assertThatThrownBy(() -> locks.renew(own)).hasMessageContaining("PERMISSION_DENIED");
+        locks.release(own);
+    }
+
+    @Test
+    void waiterLeavesTheQueueWhenItsTokenIsRevoked() {
+        String token = createToken("alice", 0);
+        Channel channel = withToken(connect(1, ca.anonymous()), token);
+        AcquireLockRequest request = lockRequest("app/token-lock").build();
+        var unused = FlareLockGrpc.newBlockingStub(root).acquire(request);
+        try (FlareDb admin = javaClient("admin")) {
+            KeyRange keys = KeyRange.startingWith(Bytes.utf8("app/token-lock"));
+            var waiting = FlareLockGrpc.newFutureStub(channel).acquire(request);
+            await().until(() -> admin.cas().count(keys) == 2);
+
+            revoke(token);
+
+            assertThatThrownBy(waiting::get).hasMessageContaining("token");
+            await().until(() -> admin.cas().count(keys) == 1);
         }
     }
 

@@ -58,7 +58,7 @@ public enum HeapBudget {
     LOCK_WAITS(128, 0, 32),
 
     /** The newest changes of watched regions. */
-    HISTORY_CACHE(32, 0, 32),
+    HISTORY_CACHE(64, 0, 32),
 
     /** The recently used deduplication records. */
     SESSION_CACHE(100, 0, 256),
@@ -74,6 +74,9 @@ public enum HeapBudget {
 
     /** The responses, watched revisions and log entries of the etcd API that exceed a page. */
     ETCD_LARGE_REQUESTS(5, 0, 1_024),
+
+    /** The calls that wait in {@code FlareLock/Acquire}, and their views of the queues. */
+    GRPC_LOCKS(64, 0, 256),
 
     /** The Lock and Election calls of the etcd API. */
     ETCD_LOCKS(42, 0, 48);

@@ -16,6 +16,7 @@ import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.AdmissionControl;
+import io.flaredb.server.admission.RecipeMemory;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Context;
 import io.grpc.Status;

@@ -18,7 +18,7 @@ public record EtcdWatchLimits(
     public static final EtcdWatchLimits DEFAULT =
             new EtcdWatchLimits(
                     512 << 10,
-                    HeapBudget.HISTORY_CACHE.bytes() / 4,
+                    HeapBudget.HISTORY_CACHE.bytes() / 2,
                     Math.min(1L << 30, 4 * HeapBudget.UNSENT_EVENTS.bytes()),
                     Duration.ofSeconds(5));
 }

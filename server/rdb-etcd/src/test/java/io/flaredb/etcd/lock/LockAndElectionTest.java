@@ -37,6 +37,7 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.StoreServer;
+import io.flaredb.server.admission.RecipeMemory;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import java.nio.file.Path;

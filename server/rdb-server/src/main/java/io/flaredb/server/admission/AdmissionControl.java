@@ -340,7 +340,9 @@ public final class AdmissionControl implements AutoCloseable {
                             RpcMetrics.actualStatus(); // set if a memory limit has ended the call
                     if (!hasEnded && sent != null) {
                         entrance.errors().record(sent.getCode());
-                    } else if (!hasEnded && remainingNanos() < TIMEOUT_MARGIN_NANOS) {
+                    } else if (!hasEnded
+                            && remainingNanos() < TIMEOUT_MARGIN_NANOS
+                            && !waitsForLock()) {
                         entrance.errors().record(Status.Code.DEADLINE_EXCEEDED);
                     }
                     end(false);
@@ -353,6 +355,12 @@ public final class AdmissionControl implements AutoCloseable {
                     super.onComplete();
                 }
             };
+        }
+
+        private boolean waitsForLock() {
+            return getMethodDescriptor()
+                    .getFullMethodName()
+                    .equals(FlareLockGrpc.getAcquireMethod().getFullMethodName());
         }
 
         private long remainingNanos() {

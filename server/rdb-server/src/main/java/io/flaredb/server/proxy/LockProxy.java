@@ -1,5 +1,6 @@
 package io.flaredb.server.proxy;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.client.internal.recipe.DelegatedLocks;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -10,53 +11,71 @@ import io.flaredb.proto.kv.LockHandle;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.ReleaseLockResponse;
 import io.flaredb.proto.kv.RenewLockResponse;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.MetricGroup;
-import io.flaredb.server.admission.UserQuota;
+import io.flaredb.server.admission.RecipeMemory;
+import io.flaredb.server.request.KvAuthorizer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
 import io.flaredb.server.request.Responder;
-import io.flaredb.server.watch.WatchLimits;
 import io.grpc.Context;
 import java.net.InetSocketAddress;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /**
  * Serves locks by running the Java client's recipe on behalf of the caller, whose permissions the
  * leaders of the regions check. Thread-safe.
  *
- * <p>A waiting call costs about as much as a forwarded watch, so it has the same limits. It does
- * not count as a forwarded request, because waiters could then keep a holder from renewing its
- * lock.
+ * <p>A waiting call does not count as a forwarded request, because waiters could then keep a holder
+ * from renewing its lock.
  */
 public final class LockProxy {
     private static final RequestFailure SHUTTING_DOWN =
             new RequestFailure(Code.UNAVAILABLE, KvProxy.SHUTTING_DOWN, null);
 
+    /** Covers the objects of a waiting call, its lease and its watch. */
+    private static final int CALL_OVERHEAD_BYTES = 10 * 1024;
+
+    /** Besides the request and its copy, the name is in the waiter key and in several ranges. */
+    private static final int NAME_COPIES = 6;
+
     private final DelegatedLocks locks;
     private final KvProxy forwarding;
-    private final WatchLimits limits;
-    private final Semaphore slots;
-    private final UserQuota quota = new UserQuota();
+    private final KvAuthorizer authorizer;
+    private final long maxBytes;
+    private final RecipeMemory callMemory;
+
+    /** Separate, so that new calls cannot take the memory for the views of the waiting ones. */
+    private final RecipeMemory viewMemory;
+
+    private final AtomicInteger waiters = new AtomicInteger();
     private final MetricGroup metrics;
     private volatile boolean closed;
 
-    /** Creates a proxy that owns the metric group. */
+    private static final class ViewTooLargeException extends RuntimeException {
+        private static final long serialVersionUID = 1L;
+    }
+
+    /** Creates a proxy whose calls and views of queues share {@code maxBytes}. */
     public LockProxy(
-            DelegatedLocks locks, KvProxy forwarding, WatchLimits limits, MetricGroup metrics) {
+            DelegatedLocks locks,
+            KvProxy forwarding,
+            long maxBytes,
+            ServerEnvironment environment) {
         this.locks = locks;
         this.forwarding = forwarding;
-        this.limits = limits;
-        this.slots = new Semaphore(limits.maxWatches());
-        this.metrics = metrics;
-        metrics.gauge(
-                "flaredb.lock.waiters",
-                "gRPC calls that wait for a lock",
-                () -> limits.maxWatches() - slots.availablePermits());
+        this.authorizer = new KvAuthorizer(environment.accessControl());
+        this.maxBytes = maxBytes;
+        this.callMemory = new RecipeMemory(maxBytes / 3 * 2);
+        this.viewMemory = new RecipeMemory(maxBytes / 3);
+        this.metrics = environment.newMetricGroup();
+        metrics.gauge("flaredb.lock.waiters", "gRPC calls that wait for a lock", waiters::get);
     }
 
     /** Waits for a lock until the cancellation completes. */
@@ -65,26 +84,37 @@ public final class LockProxy {
             CallerIdentity caller,
             CompletableFuture<?> cancellation,
             Responder<AcquireLockResponse> responder) {
-        int needed = limits.slotsOf(request.getSerializedSize());
-        String user = caller.userName();
-        if (!quota.tryReserve(user, needed, limits.maxWatchesPerUser())) {
-            responder.fail(tooManyWaiters(caller.toString(), limits.maxWatchesPerUser()));
-        } else if (!slots.tryAcquire(needed)) {
-            quota.release(user, needed);
-            responder.fail(tooManyWaiters("all callers", limits.maxWatches()));
-        } else {
-            run(
-                    () ->
-                            locks.acquire(
-                                    request,
-                                    KvProxy.userOf(caller),
-                                    describe(caller),
-                                    cancellation),
-                    () -> {
-                        slots.release(needed);
-                        quota.release(user, needed);
-                    },
-                    responder);
+        int sizeBytes =
+                CALL_OVERHEAD_BYTES
+                        + 2 * request.getSerializedSize()
+                        + NAME_COPIES * request.getName().size();
+        int needed = (int) Math.min(sizeBytes, maxBytes / 2); // the largest value fits any heap
+        if (!callMemory.tryReserve(caller, needed)) {
+            responder.fail(exhausted("too many calls wait for locks", maxBytes / 3 * 2));
+            return;
+        }
+        waiters.incrementAndGet();
+        run(
+                () ->
+                        locks.acquire(
+                                request,
+                                KvProxy.userOf(caller),
+                                describe(caller),
+                                change -> resizeViews(caller, change),
+                                name -> authorizer.requireReadWrite("LockAcquire", caller, name),
+                                cancellation),
+                () -> {
+                    waiters.decrementAndGet();
+                    callMemory.release(caller, needed);
+                },
+                responder);
+    }
+
+    private void resizeViews(CallerIdentity caller, int changeBytes) {
+        if (changeBytes <= 0) {
+            viewMemory.release(caller, -changeBytes);
+        } else if (!viewMemory.tryReserve(caller, changeBytes)) {
+            throw new ViewTooLargeException();
         }
     }
 
@@ -95,21 +125,23 @@ public final class LockProxy {
                 : "gRPC";
     }
 
-    private static RequestFailure tooManyWaiters(String callers, int max) {
+    private static RequestFailure exhausted(String problem, long limitBytes) {
         return new RequestFailure(
                 Code.RESOURCE_EXHAUSTED,
-                "too many calls wait for locks on this store: the maximum for %s is %d; use another node, or raise --max-watches"
-                        .formatted(callers, max),
+                "%s on this store: the maximum is %d bytes, and three quarters of that per user; use another node, or a larger heap"
+                        .formatted(problem, limitBytes),
                 null);
     }
 
     public void renew(
             LockHandle lock, RequestContext context, Responder<RenewLockResponse> responder) {
+        Consumer<Bytes> check =
+                name -> authorizer.requireReadWrite("LockRenew", context.caller(), name);
         forward(
                 lock,
                 context,
                 (user, deadline) ->
-                        locks.renew(lock, user, deadline)
+                        locks.renew(lock, user, check, deadline)
                                 .thenApply(held ->
                                         RenewLockResponse.newBuilder().setHeld(held).build()),
                 responder);
@@ -160,6 +192,11 @@ public final class LockProxy {
                                 responder.respond(response);
                             } else if (closed) {
                                 responder.fail(SHUTTING_DOWN);
+                            } else if (Futures.unwrap(error) instanceof ViewTooLargeException) {
+                                responder.fail(
+                                        exhausted(
+                                                "the watched lock queues have too many keys",
+                                                maxBytes / 3));
                             } else { // like a renewal, each of these calls is safe to repeat
                                 responder.fail(
                                         forwarding.classify(

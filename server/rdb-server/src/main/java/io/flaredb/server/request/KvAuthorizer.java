@@ -21,10 +21,10 @@ import org.jspecify.annotations.Nullable;
  * Checks every key and range of a key-value request against the current access policy, and records
  * denials in the audit log. Never blocks. Thread-safe.
  */
-final class KvAuthorizer {
+public final class KvAuthorizer {
     private final AccessControl access;
 
-    KvAuthorizer(AccessControl access) {
+    public KvAuthorizer(AccessControl access) {
         this.access = access;
     }
 
@@ -73,6 +73,18 @@ final class KvAuthorizer {
                     }
                     return resolve.response().apply(result);
                 });
+    }
+
+    /** Throws {@link RequestDeniedException} unless the caller may read and write the key. */
+    public void requireReadWrite(String method, CallerIdentity caller, Bytes key) {
+        if (access.isEnabled()) {
+            require(
+                    method,
+                    caller,
+                    privilegesOf(method, caller),
+                    KeyAccess.READ_WRITE,
+                    KeyScope.of(key));
+        }
     }
 
     /** Checks the write permission without recording a denial. */

@@ -6,9 +6,11 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.UserAgents;
+import io.flaredb.proto.kv.AcquireLockRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareLockGrpc;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.RawPutRequest;
@@ -34,6 +36,7 @@ import io.grpc.ServerCall;
 import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
 import io.grpc.ServerInterceptors;
+import io.grpc.ServerServiceDefinition;
 import io.grpc.stub.MetadataUtils;
 import io.grpc.stub.StreamObserver;
 import java.time.Duration;
@@ -200,6 +203,33 @@ class AdmissionControlTest {
         put(withServerTimeout(connect("other"), 100), 1);
 
         await().atMost(TIMEOUT).until(() -> errors.failed() == 1);
+    }
+
+    @Test
+    void aWaitForALockThatTimesOutDoesNotCountAsFailed() {
+        var cancelled = new CompletableFuture<Boolean>();
+        var handler =
+                new ServerCall.Listener<AcquireLockRequest>() {
+                    @Override
+                    public void onCancel() {
+                        cancelled.complete(true);
+                    }
+                };
+        BindableService locks =
+                () ->
+                        ServerServiceDefinition.builder(FlareLockGrpc.SERVICE_NAME)
+                                .addMethod(
+                                        FlareLockGrpc.getAcquireMethod(),
+                                        (call, headers) -> handler)
+                                .build();
+        server.add(admission.guard(locks, KvService.OVERLOADED));
+
+        var unused =
+                FlareLockGrpc.newFutureStub(withServerTimeout(connect("other"), 100).getChannel())
+                        .acquire(AcquireLockRequest.getDefaultInstance());
+
+        assertThat(cancelled).succeedsWithin(TIMEOUT);
+        assertThat(errors.failed()).isZero();
     }
 
     /** A client's timer ends slightly before the server's. */

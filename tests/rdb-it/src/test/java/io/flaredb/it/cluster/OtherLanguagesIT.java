@@ -101,6 +101,51 @@ class OtherLanguagesIT {
             db.close()
             """;
 
+    /** A fake node denies the second renewal of one lock. The renewals of another are the clock. */
+    private static final String NODE_JS_LOSS_SCRIPT =
+            """
+            import grpc from "@grpc/grpc-js";
+            import protoLoader from "@grpc/proto-loader";
+            import { setTimeout as sleep } from "node:timers/promises";
+            import { FlareDb } from "./flaredb.js";
+
+            const renewals = { lost: 0, clock: 0 };
+            const server = new grpc.Server();
+            server.addService(protoLoader.loadSync(process.argv[2])["flaredb.kv.v1.FlareLock"], {
+              Acquire: ({ request: { name } }, respond) => respond(null, { lock: { name } }),
+              Renew: ({ request: { name } }, respond) =>
+                respond(null, { held: ++renewals[name] !== 2 || `${name}` === "clock" }),
+            });
+            const port = await new Promise((resolve) =>
+              server.bindAsync("127.0.0.1:0", grpc.ServerCredentials.createInsecure(), (_, bound) => resolve(bound)));
+            const db = new FlareDb(`127.0.0.1:${port}`);
+            await db.lock("clock", { ttlMs: 3000 });
+            const lock = await db.lock("lost", { ttlMs: 3000 });
+            while (renewals.lost < 2) await sleep(50);
+            for (const end = renewals.clock + 3; renewals.clock < end; ) await sleep(50);
+            console.log(lock.isHeld(), renewals.lost);
+            process.exit();
+            """;
+
+    /** The third renewal would succeed, and would end the loop. */
+    private static final String PYTHON_LOSS_SCRIPT =
+            """
+            from flaredb import HeldLock
+            from lockpb_pb2 import AcquireLockResponse, RenewLockResponse
+
+            class FakeDb:
+                renewals = 0
+                def _call(self, *args):
+                    self.renewals += 1
+                    if self.renewals == 3:
+                        lock.released.set()
+                    return RenewLockResponse(held=self.renewals != 2)
+            db = FakeDb()
+            lock = HeldLock(db, AcquireLockResponse(), 1)
+            lock.keep_renewing()
+            print(lock.is_held(), db.renewals)
+            """;
+
     @TempDir Path directory;
 
     @Test
@@ -120,6 +165,12 @@ class OtherLanguagesIT {
                                 "--prefer-offline",
                                 "--ignore-scripts",
                                 "--no-audit"));
+
+        Path loss = Files.writeString(example.resolve("loss.js"), NODE_JS_LOSS_SCRIPT);
+        Path proto = directory.resolve("protocol/rdb-proto/src/main/protobuf/lockpb.proto");
+        assertThat(outputOf(start("node", loss.toString(), proto.toString())))
+                .as("a lost lock stays lost")
+                .isEqualTo("false 2");
 
         run(
                 "node",
@@ -146,6 +197,11 @@ class OtherLanguagesIT {
             Prerequisites.skipOrFail("Python with grpcio, and grpcio-tools or protoc");
         }
         System.out.println("using " + python);
+
+        Path loss = Files.writeString(example.resolve("loss.py"), PYTHON_LOSS_SCRIPT);
+        assertThat(outputOf(start(python, loss.toString())))
+                .as("a lost lock stays lost")
+                .isEqualTo("False 2");
 
         run(
                 python,

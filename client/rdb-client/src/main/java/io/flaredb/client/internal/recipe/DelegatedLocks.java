@@ -3,9 +3,7 @@ package io.flaredb.client.internal.recipe;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
 import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
-import com.google.common.cache.CacheBuilder;
-import com.google.common.cache.CacheLoader;
-import com.google.common.cache.LoadingCache;
+import com.google.common.collect.MapMaker;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.client.FlareDbOptions;
@@ -38,10 +36,13 @@ import io.grpc.Context;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.IntConsumer;
 
 /**
  * Runs the lock recipe in a store, on behalf of the callers of {@code lockpb.proto}. Thread-safe.
@@ -66,8 +67,7 @@ public final class DelegatedLocks {
     private final RetryLoop retry;
 
     /** A manager without requests needs no closing: its watches and leases end within seconds. */
-    private final LoadingCache<RegionContext, LockManager> managers =
-            CacheBuilder.newBuilder().weakValues().build(CacheLoader.from(this::newManager));
+    private final Map<RegionContext, LockManager> managers = new MapMaker().weakValues().makeMap();
 
     /**
      * Creates the locks of a store.
@@ -106,7 +106,7 @@ public final class DelegatedLocks {
                 kv, kv, runner, retry, new PerKeyUpdateQueue(timer), Runnable::run);
     }
 
-    private LockManager newManager(RegionContext user) {
+    private LockManager newManager(RegionContext user, IntConsumer viewMemory) {
         var renewer =
                 new LeaseRenewer(
                         new KeepAliveSender(renewerOf(user), OPTIONS, this::timeout),
@@ -118,9 +118,11 @@ public final class DelegatedLocks {
         return new LockManager(
                 casOver(writerOf(user)),
                 new AsyncLeaseClient(writerOf(user), runner, renewer),
-                new BoundedLockWatches(
-                        new AsyncWatchClient(
-                                watches, backend.lockWatches().withFields(user), runner)),
+                // The store revokes as itself, because the user's token may no longer be valid.
+                new AsyncLeaseClient(writerOf(RegionContext.getDefaultInstance()), runner, renewer),
+                // Large values must not delay the renewals on the connection of lockWatches().
+                new AsyncWatchClient(watches, backend.watches().withFields(user), runner),
+                viewMemory,
                 timer,
                 Runnable::run);
     }
@@ -129,12 +131,18 @@ public final class DelegatedLocks {
      * Waits for a lock. The future completes when the request has the lock or has left the queue.
      *
      * @param process describes the caller in the value of a lock
+     * @param viewMemory receives each change of the size of the user's views in bytes. If it
+     *     throws, the calls that share the view fail.
+     * @param permissionCheck throws if the user may not have the lock. A handoff needs no write of
+     *     the user, so no region checks that.
      * @param cancellation ends the wait, and releases a lock that is acquired meanwhile
      */
     public CompletableFuture<AcquireLockResponse> acquire(
             AcquireLockRequest call,
             RegionContext user,
             String process,
+            IntConsumer viewMemory,
+            Consumer<Bytes> permissionCheck,
             CompletableFuture<?> cancellation) {
         LockKeys keys = new LockKeys(toBytes(call.getName()));
         long ttlMs = Integer.toUnsignedLong(call.getTtlMs());
@@ -147,38 +155,53 @@ public final class DelegatedLocks {
                         ? TimeUnit.MILLISECONDS.toNanos(Integer.toUnsignedLong(call.getTimeoutMs()))
                         : LockRequest.NO_TIMEOUT;
 
-        LockManager manager = managers.getUnchecked(user);
+        LockManager manager =
+                managers.computeIfAbsent(user, absent -> newManager(user, viewMemory));
         var request = new LockRequest(manager, keys, Duration.ofMillis(ttlMs), value, timeoutNanos);
         request.failOnOutage(); // another node may still reach the cluster
         CompletableFuture<Optional<LockHold>> acquired = request.start();
         cancellation.thenRun(Context.ROOT.wrap(request::cancel));
         return acquired.thenApplyAsync(
                 held -> {
-                    if (cancellation.isDone()) {
+                    try {
+                        if (cancellation.isDone()) {
+                            throw new UnavailableException("the call has ended");
+                        }
+                        permissionCheck.accept(keys.name());
+                    } catch (RuntimeException e) {
                         held.map(LockHold::detach).ifPresent(manager.leases::discard);
-                        throw new UnavailableException("the call has ended");
+                        throw e;
                     }
                     var response = AcquireLockResponse.newBuilder();
                     held.ifPresent(hold ->
                             response.setToken(hold.token())
                                     .getLockBuilder()
                                     .setName(call.getName())
+                                    .setToken(hold.token())
                                     .setLeaseId(toProto(hold.detach().id().bytes())));
                     return response.build();
                 },
                 manager.loop::execute);
     }
 
-    /** Renews the lease of a lock if the lock's key is still attached to it, and says whether. */
+    /**
+     * Renews the lease of a lock if its key still has that lease and the token, and says whether.
+     */
     public CompletableFuture<Boolean> renew(
-            LockHandle lock, RegionContext user, Deadline deadline) {
+            LockHandle lock,
+            RegionContext user,
+            Consumer<Bytes> permissionCheck,
+            Deadline deadline) {
         LockKeys keys = new LockKeys(toBytes(lock.getName()));
+        permissionCheck.accept(keys.name());
         LeaseId lease = leaseOf(lock);
         KvSender kv = renewerOf(user);
         return casOver(kv)
                 .getVersion(keys.name())
                 .thenCompose(holder ->
-                        holder.flatMap(VersionedValue::lease).equals(Optional.of(lease))
+                        holder.filter(entry -> entry.version() == lock.getToken())
+                                        .flatMap(VersionedValue::lease)
+                                        .equals(Optional.of(lease))
                                 ? new LeaseRequests(kv, deadline)
                                         .keepAlive(List.of(lease.bytes()))
                                         .thenApply(ttls -> ttls.get(0) != 0)
@@ -200,7 +223,7 @@ public final class DelegatedLocks {
     /** Fails all waiting requests, and waits up to a second until they have left their queues. */
     public void close() {
         List<CompletableFuture<Void>> ended = new ArrayList<>();
-        managers.asMap().values().forEach(manager -> ended.add(manager.endContenders()));
+        managers.values().forEach(manager -> ended.add(manager.endContenders()));
         CompletableFuture.allOf(ended.toArray(CompletableFuture<?>[]::new))
                 .completeOnTimeout(null, LockManager.CLOSE_NANOS, TimeUnit.NANOSECONDS)
                 .join();

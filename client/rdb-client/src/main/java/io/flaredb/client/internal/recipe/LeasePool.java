@@ -34,6 +34,7 @@ final class LeasePool {
     private static final long MAX_REVOKE_RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private final AsyncLeaseClient leases;
+    private final AsyncLeaseClient revoker;
     private final CoordinationLoop loop;
     private final List<PooledLease> idle = new ArrayList<>();
     private final Map<LeaseId, CompletableFuture<Void>> revocations = new HashMap<>();
@@ -85,7 +86,8 @@ final class LeasePool {
         }
     }
 
-    LeasePool(AsyncLeaseClient leases, CoordinationLoop loop) {
+    LeasePool(AsyncLeaseClient leases, AsyncLeaseClient revoker, CoordinationLoop loop) {
+        this.revoker = revoker;
         this.leases = leases;
         this.loop = loop;
     }
@@ -136,7 +138,7 @@ final class LeasePool {
     }
 
     private void revoke(PooledLease lease, long startNanos) {
-        CompletableFuture<Void> revocation = leases.revoke(lease.id(), lease.keys);
+        CompletableFuture<Void> revocation = revoker.revoke(lease.id(), lease.keys);
         revocations.put(lease.id(), revocation);
         loop.when(
                 revocation,

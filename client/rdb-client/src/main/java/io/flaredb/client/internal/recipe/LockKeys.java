@@ -51,6 +51,11 @@ record LockKeys(Bytes name) {
                 : null;
     }
 
+    /** Returns whether a key of {@link #range} is the holder's key or a waiter key. */
+    boolean owns(Bytes key) {
+        return key.equals(name) || parseWaiter(key) != null;
+    }
+
     private Bytes withSuffix(String suffix) {
         return name.concat(Bytes.utf8(suffix));
     }

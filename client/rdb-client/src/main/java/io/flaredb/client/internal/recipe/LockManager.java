@@ -14,6 +14,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -45,6 +46,7 @@ final class LockManager {
     private final CallbackPool completions;
 
     private final AsyncWatches watches;
+    private final @Nullable IntConsumer viewMemory;
     private final Timer timer;
     private final Map<LockKeys, LockQueue> queues = new HashMap<>();
     private final Set<Contender> contenders = new HashSet<>();
@@ -53,13 +55,16 @@ final class LockManager {
     LockManager(
             AsyncCasClient cas,
             AsyncLeaseClient leases,
+            AsyncLeaseClient revoker,
             AsyncWatches watches,
+            @Nullable IntConsumer viewMemory,
             Timer timer,
             Executor executor) {
         this.cas = cas;
         this.loop = new CoordinationLoop(timer);
-        this.leases = new LeasePool(leases, loop);
+        this.leases = new LeasePool(leases, revoker, loop);
         this.watches = watches;
+        this.viewMemory = viewMemory;
         this.timer = timer;
         this.confirmer = new LockConfirmer(timer);
         this.lossCallbacks =
@@ -86,7 +91,10 @@ final class LockManager {
     /** Returns the view of a lock, to which the caller must add a contender. */
     LockQueue openQueue(LockKeys keys) {
         return queues.computeIfAbsent(
-                keys, absent -> new LockQueue(keys, cas, watches, loop, () -> queues.remove(keys)));
+                keys,
+                absent ->
+                        new LockQueue(
+                                keys, cas, watches, loop, viewMemory, () -> queues.remove(keys)));
     }
 
     /**

@@ -25,6 +25,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -58,6 +59,12 @@ final class LockQueue {
     private final CoordinationLoop loop;
     private final Runnable onClosed;
 
+    /**
+     * Receives each change of the view's size in bytes, and throws if the view may not grow. Null
+     * except in a store, whose view drops all values, because only a holder needs them.
+     */
+    private final @Nullable IntConsumer memory;
+
     /** Has several elements until a former holder has learned of its loss. */
     private final Set<Subscriber> holders = new LinkedHashSet<>();
 
@@ -65,6 +72,7 @@ final class LockQueue {
     private KeyRange window;
     private RangeMirror mirror;
     private int keysWhenLoaded;
+    private long chargedBytes;
     private @Nullable CompletableFuture<Watch> watch;
     private Delay linger = Delay.none();
     private Delay retry = Delay.none();
@@ -80,11 +88,13 @@ final class LockQueue {
             AsyncCasKv cas,
             AsyncWatches watches,
             CoordinationLoop loop,
+            @Nullable IntConsumer memory,
             Runnable onClosed) {
         this.keys = keys;
         this.cas = cas;
         this.watches = watches;
         this.loop = loop;
+        this.memory = memory;
         this.onClosed = onClosed;
         this.window = keys.range();
         this.mirror = new RangeMirror(window);
@@ -205,7 +215,7 @@ final class LockQueue {
 
     private boolean isOversized() {
         int contenders = Math.max(1, holders.size() + waiters.size());
-        // Choosing again helps only if the window has grown: it may contain unrelated keys.
+        // Choosing again helps only if the window has grown since it was loaded.
         return mirror.entries().size()
                 > Math.max(keysWhenLoaded, contenders * QueueWindow.MAX_KEYS_PER_CONTENDER);
     }
@@ -243,7 +253,11 @@ final class LockQueue {
                 new WatchListener() {
                     @Override
                     public void onEvent(WatchEvent event) {
-                        loop.execute(() -> apply(target, event));
+                        if (event instanceof WatchEvent.Change change && !keys.owns(change.key())) {
+                            return;
+                        }
+                        WatchEvent kept = memory == null ? event : withoutValue(event);
+                        loop.execute(() -> apply(target, kept));
                     }
 
                     @Override
@@ -255,11 +269,31 @@ final class LockQueue {
         loop.when(watch, established -> {}, error -> watchFailed(target, error));
     }
 
+    private static WatchEvent withoutValue(WatchEvent event) {
+        return event instanceof WatchEvent.Put put
+                ? new WatchEvent.Put(
+                        put.key(), put.version(), Bytes.EMPTY, put.initial(), put.cursor())
+                : event;
+    }
+
+    private void charge(long sizeBytes) {
+        if (memory != null) {
+            memory.accept(Math.toIntExact(sizeBytes - chargedBytes));
+            chargedBytes = sizeBytes;
+        }
+    }
+
     private void apply(RangeMirror target, WatchEvent event) {
         if (closed || target != mirror) {
             return;
         }
         List<RangeMirror.Change> changes = mirror.apply(event);
+        try {
+            charge(mirror.retainedBytes());
+        } catch (RuntimeException exhausted) {
+            watchFailed(target, exhausted);
+            return;
+        }
         boolean loaded = event instanceof WatchEvent.Synced;
         if (loaded) {
             everLoaded = true;
@@ -318,6 +352,7 @@ final class LockQueue {
         linger.cancel();
         retry.cancel();
         stopWatch();
+        charge(0);
         onClosed.run();
     }
 

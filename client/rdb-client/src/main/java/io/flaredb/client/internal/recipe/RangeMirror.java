@@ -52,6 +52,11 @@ final class RangeMirror {
         return Math.max(current.bytes, staged.bytes);
     }
 
+    /** Returns the approximate size of the entries and the staged entries together. */
+    long retainedBytes() {
+        return current.bytes + staged.bytes;
+    }
+
     /** Applies an event and returns the changes that it made to {@link #entries}. */
     List<Change> apply(WatchEvent event) {
         if (event instanceof WatchEvent.Change change) {

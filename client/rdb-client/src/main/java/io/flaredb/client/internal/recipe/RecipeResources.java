@@ -25,7 +25,15 @@ public final class RecipeResources {
             AsyncWatches watches,
             Timer timer,
             Executor executor) {
-        this.locks = new LockManager(cas, leases, watches, timer, executor);
+        this.locks =
+                new LockManager(
+                        cas,
+                        leases,
+                        /* revoker= */ leases,
+                        watches,
+                        /* viewMemory= */ null,
+                        timer,
+                        executor);
         this.registrations =
                 new KeyRegistration.Client(cas, leases, watches, timer, locks.executor);
         this.timer = timer;

@@ -1,24 +1,23 @@
-package io.flaredb.etcd.lock;
+package io.flaredb.server.admission;
 
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.server.admission.UserQuota;
 import java.util.concurrent.Semaphore;
 
 /**
- * The memory for one kind of Lock and Election calls. A user may hold three quarters of it.
- * Thread-safe.
+ * The memory for one part of the locks and elections that a node serves. A user may hold three
+ * quarters of it. Thread-safe.
  */
-final class RecipeMemory {
+public final class RecipeMemory {
     private final Semaphore freeBytes;
     private final UserQuota quota = new UserQuota();
     private final long userBytes;
 
-    RecipeMemory(long maxBytes) {
+    public RecipeMemory(long maxBytes) {
         this.freeBytes = new Semaphore(Math.toIntExact(maxBytes));
         this.userBytes = maxBytes * 3 / 4;
     }
 
-    boolean tryReserve(CallerIdentity caller, int sizeBytes) {
+    public boolean tryReserve(CallerIdentity caller, int sizeBytes) {
         if (!freeBytes.tryAcquire(sizeBytes)) {
             return false;
         }
@@ -29,7 +28,7 @@ final class RecipeMemory {
         return false;
     }
 
-    void release(CallerIdentity caller, int sizeBytes) {
+    public void release(CallerIdentity caller, int sizeBytes) {
         quota.release(caller.userName(), sizeBytes);
         freeBytes.release(sizeBytes);
     }
