@@ -149,8 +149,7 @@ final class ExtensionOperations {
                         responseOf(query.read().apply(region, progress), scope.firstKey(), region),
                 Footprint.NONE,
                 query.delay(),
-                /* isLongScan= */ false,
-                /* coveredRange= */ null);
+                /* maxKeys= */ 0);
     }
 
     private static Function<RegionPeer, @Nullable ExtensionResponse> wrapping(

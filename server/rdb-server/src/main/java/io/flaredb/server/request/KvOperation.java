@@ -1,7 +1,6 @@
 package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
@@ -50,9 +49,8 @@ sealed interface KvOperation<R> {
      *     progress unless a page bounds its work.
      * @param footprint the CAS keys whose intents the read must wait for
      * @param delay postpones the read after ReadIndex; null for no delay
-     * @param isLongScan whether the read may visit many keys without reporting its progress
-     * @param coveredRange returns the part of the footprint's range on which a response depends;
-     *     null unless the read is a CAS scan
+     * @param maxKeys the most keys that a scan may visit without reporting its progress; 0 for
+     *     other reads
      */
     record Read<R>(
             KeyScope scope,
@@ -61,8 +59,7 @@ sealed interface KvOperation<R> {
             BiFunction<RegionPeer, ReadProgress, R> read,
             Footprint footprint,
             @Nullable Function<RegionPeer, CompletableFuture<?>> delay,
-            boolean isLongScan,
-            @Nullable Function<R, KeyRange> coveredRange)
+            int maxKeys)
             implements KvOperation<R> {
         /** Covers the scans of a lock's queue. */
         private static final int MAX_SHORT_SCAN_KEYS = 256;
@@ -80,8 +77,7 @@ sealed interface KvOperation<R> {
                     (region, unused) -> read.apply(region),
                     footprint,
                     null,
-                    false,
-                    null);
+                    0);
         }
 
         Read(
@@ -93,21 +89,12 @@ sealed interface KvOperation<R> {
         }
 
         /** Returns this read as a scan of up to this many keys. */
-        Read<R> scanning(int maxKeys) {
-            return new Read<>(
-                    scope,
-                    retainedBytes,
-                    fromMemory,
-                    read,
-                    footprint,
-                    delay,
-                    maxKeys > MAX_SHORT_SCAN_KEYS,
-                    coveredRange);
+        Read<R> scanning(int limit) {
+            return new Read<>(scope, retainedBytes, fromMemory, read, footprint, delay, limit);
         }
 
-        Read<R> covering(Function<R, KeyRange> range) {
-            return new Read<>(
-                    scope, retainedBytes, fromMemory, read, footprint, delay, isLongScan, range);
+        boolean isLongScan() {
+            return maxKeys > MAX_SHORT_SCAN_KEYS;
         }
 
         @Override

@@ -2,7 +2,6 @@ package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
@@ -359,28 +358,7 @@ final class KvOperations {
                                                                 keysOnly)),
                                                 time)),
                         Footprint.reading(range))
-                .scanning(limit)
-                .covering(page -> coveredRange(range, limit, reverse, page));
-    }
-
-    /**
-     * A scan that has reached its limit depends on nothing beyond its last key. Any other page,
-     * including one of the maximum size, may be followed by the next, and must leave no gap.
-     */
-    private static KeyRange coveredRange(
-            KeyRange range, int limit, boolean reverse, CasScanResponse page) {
-        Bytes bound;
-        if (page.getEntriesCount() == limit && limit < SizeLimits.MAX_BATCH_ENTRIES) {
-            Bytes last = Bytes.wrap(page.getEntries(limit - 1).getKey().toByteArray());
-            bound = reverse ? last : last.next();
-        } else if (page.hasResumeKey()) {
-            bound = Bytes.wrap(page.getResumeKey().toByteArray());
-        } else {
-            return range;
-        }
-        return reverse
-                ? new KeyRange(bound, range.endExclusive())
-                : new KeyRange(range.startInclusive(), bound);
+                .scanning(limit);
     }
 
     private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {

@@ -1,9 +1,12 @@
 package io.flaredb.server.request;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.transaction.Footprint;
+import io.flaredb.proto.kv.CasScanResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.server.admission.WriteAdmission;
@@ -12,7 +15,6 @@ import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.transaction.LockWaitQueue;
 import io.flaredb.server.transaction.ReservingRead;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -35,6 +37,13 @@ final class ReservingReadHandler {
 
     private static final RaftCommand.Write NO_OP =
             new RaftCommand.Write(new Command.DeleteCommitRecords(List.of()));
+
+    private record Call<R>(
+            LeaderTenure tenure,
+            RegionContext target,
+            KvOperation.Read<R> read,
+            ReservingRead reserving,
+            InFlightRequest<R> request) {}
 
     private final RegionRouter router;
     private final WriteAdmission admission;
@@ -79,12 +88,69 @@ final class ReservingReadHandler {
                         mayWrite,
                         request.context()::isCancelled,
                         tenure::checkIsCurrent);
-        var execution = new Execution<>(tenure, target, read, reserving, request);
-        if (read.coveredRange() == null) {
-            execution.reserve(read.footprint(), 0, () -> execution.run(request::succeed));
+        var call = new Call<>(tenure, target, read, reserving, request);
+        if (read.scope() instanceof KeyScope.ScanRange range) {
+            scan(call, range, null, 1);
         } else {
-            execution.scan(null, 1);
+            reserve(call, read.footprint(), 0, () -> run(call, request::succeed));
         }
+    }
+
+    private <R> void run(Call<R> call, Consumer<R> onResponse) {
+        // This may be a Raft thread.
+        reads.read(call.target(), call.read(), call.request(), false, onResponse);
+    }
+
+    private <R> void scan(
+            Call<R> call, KeyScope.ScanRange range, @Nullable KeyRange reserved, int attempt) {
+        run(
+                call,
+                page -> {
+                    KeyRange covered =
+                            coveredRange(range, call.read().maxKeys(), (CasScanResponse) page);
+                    if (attempt == MAX_SCAN_READS
+                            || (reserved != null && covered.intersect(reserved).equals(covered))) {
+                        call.request().succeed(page);
+                        return;
+                    }
+                    int sizeBytes = covered.startInclusive().size() + covered.endExclusive().size();
+                    Runnable readAgain = () -> scan(call, range, covered, attempt + 1);
+                    reserve(call, Footprint.reading(covered), sizeBytes, readAgain);
+                });
+    }
+
+    /**
+     * A scan that has reached its limit depends on nothing beyond its last key. Any other page,
+     * including one of the maximum size, may be followed by the next, and must leave no gap.
+     */
+    private static KeyRange coveredRange(KeyScope.ScanRange scan, int limit, CasScanResponse page) {
+        KeyRange range = scan.range();
+        Bytes bound;
+        if (page.getEntriesCount() == limit && limit < SizeLimits.MAX_BATCH_ENTRIES) {
+            Bytes last = Bytes.wrap(page.getEntries(limit - 1).getKey().toByteArray());
+            bound = scan.reverse() ? last : last.next();
+        } else if (page.hasResumeKey()) {
+            bound = Bytes.wrap(page.getResumeKey().toByteArray());
+        } else {
+            return range;
+        }
+        return scan.reverse()
+                ? new KeyRange(bound, range.endExclusive())
+                : new KeyRange(range.startInclusive(), bound);
+    }
+
+    private void reserve(Call<?> call, Footprint keys, int extraBytes, Runnable next) {
+        int sizeBytes = call.read().retainedBytes() + extraBytes;
+        lockWaits
+                .reserve(call.tenure().transactions(), call.reserving(), keys, sizeBytes)
+                .thenCompose(mayChange -> awaitEarlierWrites(call.tenure(), mayChange))
+                .whenComplete((unused, failure) -> {
+                    if (failure == null) {
+                        next.run();
+                    } else {
+                        call.request().fail(failure);
+                    }
+                });
     }
 
     /**
@@ -98,63 +164,5 @@ final class ReservingReadHandler {
                 : admission
                         .propose(tenure, NO_OP, WriteAdmission.UNBATCHED, null, unused -> true)
                         .exceptionally(unused -> true);
-    }
-
-    /** The steps of one request. */
-    private final class Execution<R> {
-        private final LeaderTenure tenure;
-        private final RegionContext target;
-        private final KvOperation.Read<R> read;
-        private final ReservingRead reserving;
-        private final InFlightRequest<R> request;
-
-        Execution(
-                LeaderTenure tenure,
-                RegionContext target,
-                KvOperation.Read<R> read,
-                ReservingRead reserving,
-                InFlightRequest<R> request) {
-            this.tenure = tenure;
-            this.target = target;
-            this.read = read;
-            this.reserving = reserving;
-            this.request = request;
-        }
-
-        void run(Consumer<R> onResponse) {
-            reads.read(target, read, request, false, onResponse); // this may be a Raft thread
-        }
-
-        void scan(@Nullable KeyRange reserved, int attempt) {
-            run(response -> {
-                KeyRange covered = Objects.requireNonNull(read.coveredRange()).apply(response);
-                if (attempt == MAX_SCAN_READS
-                        || (reserved != null && covered.intersect(reserved).equals(covered))) {
-                    request.succeed(response);
-                    return;
-                }
-                reserve(
-                        Footprint.reading(covered),
-                        covered.startInclusive().size() + covered.endExclusive().size(),
-                        () -> scan(covered, attempt + 1));
-            });
-        }
-
-        void reserve(Footprint keys, int extraBytes, Runnable next) {
-            lockWaits
-                    .reserve(
-                            tenure.transactions(),
-                            reserving,
-                            keys,
-                            read.retainedBytes() + extraBytes)
-                    .thenCompose(mayChange -> awaitEarlierWrites(tenure, mayChange))
-                    .whenComplete((unused, failure) -> {
-                        if (failure == null) {
-                            next.run();
-                        } else {
-                            request.fail(failure);
-                        }
-                    });
-        }
     }
 }

@@ -287,7 +287,6 @@ public final class LockWaitQueue {
                 unused ->
                         new RegionWaitQueue(
                                 table,
-                                new ReadReservations(),
                                 thread,
                                 nanoClock,
                                 maxWait,

@@ -46,7 +46,7 @@ final class RegionWaitQueue {
             CompletableFuture<Boolean> granted) {}
 
     private final TransactionTable table;
-    private final ReadReservations reservations;
+    private final ReadReservations reservations = new ReadReservations();
     private final ScheduledExecutorService thread;
     private final LongSupplier nanoClock;
     private final Duration maxWait;
@@ -65,13 +65,11 @@ final class RegionWaitQueue {
 
     RegionWaitQueue(
             TransactionTable table,
-            ReadReservations reservations,
             ScheduledExecutorService thread,
             LongSupplier nanoClock,
             Duration maxWait,
             Consumer<RegionWaitQueue> onIdle) {
         this.table = table;
-        this.reservations = reservations;
         this.thread = thread;
         this.nanoClock = nanoClock;
         this.maxWait = maxWait;

@@ -221,7 +221,7 @@ class LockWaitQueueTest {
                     reserve(queue, "bob", update(id).setExclusive(exclusive), Bytes.utf8("other"));
         }
 
-        reserve(queue, "ann", update(1), KEY).join();
+        reserve(queue, "ann", update(1_001), KEY).join();
 
         assertThat(queue.isReserved(table, KEY)).isTrue();
     }

@@ -297,6 +297,13 @@ class ExpensiveRequestsIT {
                 context.setStaleRead(source == 0)
                         .setSnapshotTimestamp(source == 1 ? snapshotTimestamp : 0);
             }
+            if (random.nextInt(4) == 0) {
+                context.getPriorityBuilder()
+                        .setTimestamp(random.nextLong())
+                        .setDurationMs(random.nextInt(3))
+                        .setExclusive(random.nextBoolean())
+                        .setByArrival(random.nextBoolean());
+            }
             if (method.getName().startsWith("Export")) {
                 context.setSnapshotTimestamp(snapshotTimestamp);
             }

@@ -22,8 +22,11 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.TransactionPriority;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.WriteBarrier;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import java.util.Map;
@@ -659,6 +662,61 @@ class SimulatedCommitsTest extends SimulatedScenario {
                     }
                     int found = complete(scan).getEntriesCount();
                     assertThat(version("q" + (100 + found))).isZero();
+                });
+    }
+
+    private RegionContext.Builder routeTo(String key) {
+        RegionPeer leader = leaderOf(key);
+        return RegionContext.newBuilder()
+                .setRegionId(leader.id().value())
+                .setRegionEpoch(leader.descriptor().getEpoch());
+    }
+
+    private <Q, R> void executeAs(String user, KvMethod<Q, R> method, Q request, String key) {
+        CompletableFuture<R> outcome = new CompletableFuture<>();
+        var responder =
+                new Responder<R>() {
+                    @Override
+                    public void respond(R response) {
+                        outcome.complete(response);
+                    }
+
+                    @Override
+                    public void fail(RequestFailure failure) {
+                        outcome.completeExceptionally(new AssertionError(failure));
+                    }
+                };
+        cluster.storeOf(leaderOf(key))
+                .node()
+                .handler()
+                .execute(method, request, () -> CallerIdentity.user(user), responder);
+        assertThat(method.regionError(complete(outcome))).isNull();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ann, 0", "bob, 1"})
+    void commitAcrossRegionsEndsOnlyTheReservationsOfItsUser(String user, int remaining) {
+        simulate(
+                3,
+                () -> {
+                    createRegions("a", "y");
+                    var read =
+                            CasGetRequest.newBuilder()
+                                    .setKey(ByteString.copyFromUtf8("z"))
+                                    .setContext(routeTo("z"));
+                    read.getContextBuilder()
+                            .getPriorityBuilder()
+                            .setTimestamp(7)
+                            .setDurationMs(2_000);
+                    executeAs("ann", KvMethod.CAS_GET, read.build(), "z");
+
+                    var commit =
+                            commitRequest("a", "y").toBuilder()
+                                    .setPriority(7)
+                                    .setContext(routeTo("a"));
+                    executeAs(user, KvMethod.COMMIT, commit.build(), "a");
+
+                    assertThat(delayedPuts("z")).hasSize(remaining);
                 });
     }
 }
