@@ -48,8 +48,13 @@ public interface DeadlineSource {
     /** Returns the command that deletes those of the entries whose deadlines have passed. */
     RaftCommand expire(RegionPeer region, List<Bytes> keys);
 
-    /** Proposes the command that {@link #expire} has returned. */
-    default CompletableFuture<ApplyResult> propose(
+    /** Returns whether the expiry of an entry must wait for a transaction or an update. */
+    default boolean isReserved(LeaderTenure tenure, Bytes key) {
+        return false;
+    }
+
+    /** Proposes the command that {@link #expire} has returned, once its keys are not reserved. */
+    default CompletableFuture<ApplyResult> proposeReserved(
             LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
         return tenure.propose(command);
     }

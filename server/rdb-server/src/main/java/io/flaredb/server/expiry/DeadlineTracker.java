@@ -12,6 +12,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -24,6 +25,9 @@ final class DeadlineTracker implements AutoCloseable {
 
     /** Enough to overlap replication with apply, and few enough not to delay client writes. */
     private static final int MAX_IN_FLIGHT = 2;
+
+    /** An entry with so few reserved keys is not counted, so that its wait delays no other key. */
+    private static final int MAX_UNCOUNTED_KEYS = 16;
 
     /**
      * Client writes wait while an entry is applied, which takes a few milliseconds at this size.
@@ -114,22 +118,23 @@ final class DeadlineTracker implements AutoCloseable {
                             nowMillis,
                             Math.min(MAX_ENTRY_KEYS, source.maxKeys()),
                             MAX_ENTRY_KEY_BYTES);
-            if (!due.isEmpty()) {
-                propose(due, nowMillis);
-            }
+            due.stream()
+                    .collect(Collectors.groupingBy(key -> source.isReserved(tenure, key)))
+                    .forEach((isReserved, keys) -> propose(keys, isReserved, nowMillis));
         }
     }
 
-    private void propose(List<Bytes> due, long nowMillis) {
+    private void propose(List<Bytes> due, boolean isReserved, long nowMillis) {
         RaftCommand command = source.expire(region, due);
         if (!region.space().hasSpaceFor(command)) {
             startOver();
             return;
         }
-        inFlight.incrementAndGet();
-        source.propose(tenure, due, command)
+        int slots = isReserved && due.size() <= MAX_UNCOUNTED_KEYS ? 0 : 1;
+        inFlight.addAndGet(slots);
+        (isReserved ? source.proposeReserved(tenure, due, command) : tenure.propose(command))
                 .whenComplete((applied, failure) -> {
-                    inFlight.decrementAndGet();
+                    inFlight.addAndGet(-slots);
                     if (failure != null) {
                         log.debug(
                                 "expiry in region {} failed and will be retried: {}",

@@ -5,7 +5,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.transaction.TransactionTable;
 import io.flaredb.server.region.LeaderTenure;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.transaction.LockWaitQueue;
@@ -14,7 +13,6 @@ import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.ObjLongConsumer;
@@ -77,24 +75,14 @@ public final class KeyDeadlineSource implements DeadlineSource {
     }
 
     @Override
-    public CompletableFuture<ApplyResult> propose(
+    public boolean isReserved(LeaderTenure tenure, Bytes key) {
+        return lockWaits.isReserved(tenure.transactions(), key);
+    }
+
+    @Override
+    public CompletableFuture<ApplyResult> proposeReserved(
             LeaderTenure tenure, List<Bytes> keys, RaftCommand command) {
-        TransactionTable table = tenure.transactions();
-        List<Bytes> reserved = new ArrayList<>();
-        List<Bytes> free = new ArrayList<>();
-        keys.forEach(key -> (lockWaits.isReserved(table, key) ? reserved : free).add(key));
-        if (reserved.isEmpty()) {
-            return tenure.propose(command);
-        }
-        CompletableFuture<ApplyResult> delayed =
-                lockWaits.expire(
-                        table, reserved, () -> tenure.propose(new RaftCommand.Expire(reserved)));
-        return free.isEmpty()
-                ? delayed
-                : tenure.propose(new RaftCommand.Expire(free))
-                        .thenCombine(
-                                delayed,
-                                (first, last) -> new ApplyResult.Batch(List.of(first, last)));
+        return lockWaits.expire(tenure.transactions(), keys, () -> tenure.propose(command));
     }
 
     @Override

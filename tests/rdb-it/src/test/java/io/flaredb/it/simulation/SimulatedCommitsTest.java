@@ -547,21 +547,23 @@ class SimulatedCommitsTest extends SimulatedScenario {
     }
 
     @Test
-    void reservedKeyDoesNotDelayTheExpiryOfOthers() {
+    void reservedKeysDoNotDelayTheExpiryOfOthers() {
         simulate(
                 3,
                 () -> {
                     createRegions("a");
-                    for (String key : List.of("a", "b", "c")) {
-                        var put =
-                                new Command.CasPut(
-                                        Bytes.utf8(key), Bytes.EMPTY, new ExpiryChange.After(500));
+                    List<String> keys = List.of("a", "b", "c", "d");
+                    for (int i = 0; i < keys.size(); i++) {
+                        var ttl =
+                                new ExpiryChange.After(
+                                        i < 2 ? 1_000 : 700 * i); // in three log entries
+                        var put = new Command.CasPut(Bytes.utf8(keys.get(i)), Bytes.EMPTY, ttl);
                         var unused = leaderOf("a").propose(new RaftCommand.Write(put));
                     }
                     complete(reserveForUpdate("a", 1, 5_000));
-                    cluster.world.run(2 * SECOND);
-                    assertThat(List.of(version("a"), version("b"), version("c")))
-                            .containsExactly(1L, 0L, 0L);
+                    complete(reserveForUpdate("c", 2, 5_000));
+                    cluster.world.run(3 * SECOND);
+                    assertThat(keys.stream().map(this::version)).containsExactly(1L, 0L, 1L, 0L);
                 });
     }
 
