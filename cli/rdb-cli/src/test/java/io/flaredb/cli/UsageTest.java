@@ -64,7 +64,7 @@ cas put k v --expect +1                | '--expect': '+1' is not an integer betw
 cas put k v --expect 18446744073709551616 | is not an integer between 0 and 18446744073709551615
 cas put k v --expect all               | 'all' is not an integer between 0 and 18446744073709551615; specify a version or 'any'
 cas expire k                           | specify --ttl, --lease or --no-ttl
-cas delete k --expect any              | '--expect': 'any' is not an integer
+cas delete k --expect all              | '--expect': 'all' is not
 cas batch-get                          | missing required parameter: 'KEY'
 raw count --prefix a --from b          | --prefix cannot be combined with --from or --to
 cas count --to zz --encoding hex       | --to is not valid hex

@@ -201,10 +201,11 @@ public final class CasCommand extends CommandGroup {
 
         @Option(
                 names = "--expect",
-                paramLabel = "N",
-                converter = Converters.Unsigned64.class,
-                description = "The version that the key must have; not allowed with a range.")
-        private @Nullable Long expected;
+                paramLabel = "N|any",
+                converter = VersionOrAny.class,
+                description =
+                        "The version that the key must have; not allowed with a range. Default: any.")
+        private OptionalLong expected = OptionalLong.empty();
 
         @Mixin private DeleteArguments delete;
 
@@ -217,7 +218,7 @@ public final class CasCommand extends CommandGroup {
         }
 
         private ExitCode deleteKey(FlareDb db, Bytes key, Output output) {
-            if (expected == null) {
+            if (expected.isEmpty()) {
                 CasResult result =
                         WriteOutcomeResolver.swap(
                                 () -> db.cas().delete(key) ? new CasResult.Swapped(0) : ABSENT);
@@ -229,13 +230,13 @@ public final class CasCommand extends CommandGroup {
                 }
                 return ExitCode.OK;
             }
-            long version = expected;
+            long version = expected.getAsLong();
             CasResult result = WriteOutcomeResolver.swap(() -> db.cas().delete(key, version));
             return report(key, version, result, output);
         }
 
         private ExitCode deleteRange(FlareDb db, KeyRange range, Output output) {
-            if (expected != null) {
+            if (expected.isPresent()) {
                 throw new ParameterException(
                         spec.commandLine(),
                         "--expect cannot be combined with a range; a range delete is"

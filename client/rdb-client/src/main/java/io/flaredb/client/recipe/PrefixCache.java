@@ -29,9 +29,9 @@ public interface PrefixCache extends AutoCloseable {
     /**
      * Waits until the cache has applied every write that was acknowledged before this call, and has
      * reported it to its listeners. This includes deletions, transactions and the writes of other
-     * clients. It costs about one linearizable read per region of the prefix. A listener of this
-     * cache must not call it, because it would wait for itself until the timeout.
+     * clients. It costs about one linearizable read per region of the prefix.
      *
+     * @throws io.flaredb.client.InvalidRequestException if a listener of this cache calls it
      * @throws io.flaredb.client.UnavailableException if the client's timeout passes first
      */
     void sync();

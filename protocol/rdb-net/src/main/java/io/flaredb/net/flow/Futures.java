@@ -2,6 +2,7 @@ package io.flaredb.net.flow;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -102,8 +103,13 @@ public final class Futures {
     /** Returns a future that completes like the given one, but on an executor. */
     public static <T extends @Nullable Object> CompletableFuture<T> completeOn(
             Executor executor, CompletableFuture<T> future) {
-        CompletableFuture<T> result = new CompletableFuture<>();
-        future.whenComplete((value, error) ->
+        return relay(future, executor, future.newIncompleteFuture());
+    }
+
+    /** Completes {@code result} like a stage, but on an executor, and returns it. */
+    public static <T extends @Nullable Object> CompletableFuture<T> relay(
+            CompletionStage<T> stage, Executor executor, CompletableFuture<T> result) {
+        stage.whenComplete((value, error) ->
                 dispatch(
                         executor,
                         () -> {

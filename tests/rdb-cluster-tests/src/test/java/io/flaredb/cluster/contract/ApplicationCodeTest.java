@@ -4,8 +4,10 @@ import static io.flaredb.bytes.Bytes.utf8;
 import static java.util.concurrent.TimeUnit.MINUTES;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasOperation;
@@ -27,11 +29,14 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
@@ -260,6 +265,70 @@ class ApplicationCodeTest {
     private static void assertNothingIsWritten() {
         assertThat(db.cas().batchGet(List.of(OUTER, INNER))).isEmpty();
         assertThat(db.raw().get(INNER)).isEmpty();
+    }
+
+    @Test
+    void writeIsRejectedAfterAStageThatAnotherThreadCompletes() {
+        Runnable write = () -> db.typed("", Codec.LONG).put("inner", 1L);
+        List<BiFunction<CompletableFuture<?>, CompletableFuture<Void>, CompletableFuture<?>>>
+                chains =
+                        List.of(
+                                (read, call) -> read.thenCompose(value -> call).thenRun(write),
+                                (read, call) -> read.thenComposeAsync(value -> call).thenRun(write),
+                                (read, call) ->
+                                        read.thenCombine(call, (value, response) -> true)
+                                                .thenRun(write),
+                                (read, call) -> read.thenRunAsync(write));
+
+        for (var chain : chains) {
+            var call = new CompletableFuture<Void>();
+            var readEnded = new CompletableFuture<Void>();
+            var transaction =
+                    db.transactionAsync(tx -> {
+                        var read = db.typed("", Codec.LONG).in(tx).get("outer");
+                        var body = chain.apply(read, call);
+                        read.join();
+                        readEnded.complete(null);
+                        return body;
+                    });
+            readEnded.join();
+            call.complete(null);
+
+            assertThatThrownBy(transaction::join).hasCauseInstanceOf(InvalidRequestException.class);
+            assertNothingIsWritten();
+        }
+    }
+
+    @Test
+    void stageOfAFutureThatABlockingBodySharesMayWrite(@TempDir Path dataDir) {
+        BlockingQueue<Runnable> completions = new LinkedBlockingQueue<>();
+        try (FlareDb own =
+                FlareDb.openEmbedded(
+                        dataDir, LocalCluster.CLIENT_OPTIONS.withExecutor(completions::add))) {
+            own.runTransaction(tx -> {
+                var shared = own.cas().async().get(OUTER);
+                TransactionContract.onAnotherThread(() -> {
+                    var written = shared.thenRun(() -> own.cas().put(INNER, VALUE));
+                    Uninterruptibles.takeUninterruptibly(completions).run();
+                    written.join();
+                });
+            });
+
+            assertThat(own.cas().get(INNER)).isPresent();
+        }
+    }
+
+    @Test
+    void listenerThatSyncsItsOwnCacheFailsAtOnce() throws Exception {
+        var view = db.typed("own/", Codec.STRING);
+        var failure = new CompletableFuture<Throwable>();
+        try (var cache = view.cache()) {
+            cache.addListener((key, entry) -> failure.complete(catchThrowable(cache::sync)));
+
+            view.put("a", "1");
+
+            assertThat(failure.get(1, MINUTES)).isInstanceOf(InvalidRequestException.class);
+        }
     }
 
     @Test

@@ -20,8 +20,11 @@ public final class ApplicationCode {
     private final @Nullable ClassLoader loader;
     private final @Nullable Scope scope;
 
-    /** A piece of code that includes its dependent stages, such as the body of a transaction. */
-    public interface Scope {}
+    /** A piece of the application's code, such as the body of a transaction. */
+    public interface Scope {
+        /** Returns whether the code continues in the stages of the operations that it starts. */
+        boolean isAsynchronous();
+    }
 
     private ApplicationCode(@Nullable Scope scope) {
         this.loader = Thread.currentThread().getContextClassLoader();
@@ -35,10 +38,12 @@ public final class ApplicationCode {
 
     /**
      * Returns an executor for the stages that depend on an operation that the current thread
-     * starts. They stay in the thread's scope.
+     * starts. They stay in the thread's scope if that is asynchronous.
      */
     public static Executor continuingOn(Executor executor) {
-        ApplicationCode stages = new ApplicationCode(CURRENT_SCOPE.get());
+        Scope scope = CURRENT_SCOPE.get();
+        ApplicationCode stages =
+                new ApplicationCode(scope != null && scope.isAsynchronous() ? scope : null);
         return task -> executor.execute(() -> stages.run(task));
     }
 

@@ -161,7 +161,8 @@ public final class OperationRunner {
 
     /** Creates the function of an update of a key, or the body of a transaction if it is null. */
     public RetriedFunction newFunction(@Nullable Bytes updatedKey) {
-        return new RetriedFunction(lifecycle, updatedKey);
+        return new RetriedFunction(
+                lifecycle, updatedKey, updatedKey == null && completionExecutor != null);
     }
 
     /**

@@ -26,6 +26,7 @@ import org.jspecify.annotations.Nullable;
 public final class RetriedFunction implements ApplicationCode.Scope {
     private final Object client;
     private final @Nullable Bytes updatedKey;
+    private final boolean isAsynchronous;
     private final @Nullable RetriedFunction enclosing = running();
     private final ApplicationCode application = ApplicationCode.in(this);
     private volatile @Nullable InvalidRequestException rejectedWrite;
@@ -44,7 +45,8 @@ public final class RetriedFunction implements ApplicationCode.Scope {
      *     writes are allowed.
      * @param updatedKey the key of an update, or null for a transaction
      */
-    RetriedFunction(Object client, @Nullable Bytes updatedKey) {
+    RetriedFunction(Object client, @Nullable Bytes updatedKey, boolean isAsynchronous) {
+        this.isAsynchronous = isAsynchronous;
         this.client = client;
         this.updatedKey = updatedKey;
     }
@@ -66,6 +68,11 @@ public final class RetriedFunction implements ApplicationCode.Scope {
         }
     }
 
+    @Override
+    public boolean isAsynchronous() {
+        return isAsynchronous;
+    }
+
     private static @Nullable RetriedFunction running() {
         return (RetriedFunction) ApplicationCode.currentScope();
     }
@@ -77,8 +84,8 @@ public final class RetriedFunction implements ApplicationCode.Scope {
                         : "return the new value instead of writing it, or replace the update by db.transaction(tx -> ...)";
         var rejection =
                 new InvalidRequestException(
-                        "%s is not allowed in %s, which runs again after a conflict; %s"
-                                .formatted(operation, describe(), advice));
+                        "a separate %s is not allowed in %s, which runs again after a conflict; %s"
+                                .formatted(operation.replace('_', ' '), describe(), advice));
         rejectedWrite = rejection;
         return rejection;
     }

@@ -3,6 +3,7 @@ package io.flaredb.client.internal.recipe;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
@@ -49,6 +50,7 @@ final class WatchedCache implements PrefixCache, InternalListener {
     private final CompletableFuture<PrefixCache> loaded = new CompletableFuture<>();
     private final AtomicLong events = new AtomicLong();
     private final AtomicReference<@Nullable FlareDbException> failure = new AtomicReference<>();
+    private volatile @Nullable Thread notifyingThread;
     private volatile boolean synced;
     private volatile boolean connected = true;
 
@@ -148,11 +150,13 @@ final class WatchedCache implements PrefixCache, InternalListener {
     }
 
     private void notifyListeners(Consumer<CacheListener> callback) {
+        notifyingThread = Thread.currentThread();
         for (Subscriber each : subscribers) {
             each.application.runCallback(
                     () -> "a listener of the cache of prefix " + prefix,
                     () -> callback.accept(each.listener));
         }
+        notifyingThread = null;
     }
 
     /** Returns false if the cache had already stopped. */
@@ -188,6 +192,10 @@ final class WatchedCache implements PrefixCache, InternalListener {
 
     @Override
     public void sync() {
+        if (Thread.currentThread().equals(notifyingThread)) {
+            throw new InvalidRequestException(
+                    "a listener cannot wait for its own cache, which waits for the listener; use syncAsync");
+        }
         FutureWaiter.read(sync(runner));
     }
 

@@ -98,9 +98,12 @@ final class RetryState {
         return AttemptTimeouts.nanos(deadline, timedOutAttempts, bytes);
     }
 
-    /** Returns whether the timeout is too short to try a second store. */
+    /**
+     * Returns whether the deadline can pass before the first attempt times out. After slow
+     * responses, an attempt gets up to three times its timeout.
+     */
     boolean allowsOnlyOneAttempt() {
-        return deadline.timeoutNanos() <= AttemptTimeouts.MIN_NANOS;
+        return deadline.timeoutNanos() < 4 * AttemptTimeouts.MIN_NANOS;
     }
 
     /**

@@ -9,6 +9,7 @@ import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.internal.operation.ArgumentValidator;
+import io.flaredb.client.internal.operation.RetriedFunction;
 import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.net.flow.Deadline;
 import io.flaredb.net.flow.Futures;
@@ -31,7 +32,11 @@ import java.util.function.Supplier;
  * @param executor completes the reads
  */
 record OptimisticTransaction(
-        ReadWriteSet state, PriorityTracker priority, Deadline deadline, Executor executor)
+        ReadWriteSet state,
+        PriorityTracker priority,
+        Deadline deadline,
+        RetriedFunction body,
+        Executor executor)
         implements AsyncTransaction {
     @Override
     public void put(Bytes key, Bytes value, Expiry expiry) {
@@ -168,6 +173,6 @@ record OptimisticTransaction(
         if (deadline.isExpired()) {
             return CompletableFuture.failedFuture(TransactionRunner.timedOut(deadline));
         }
-        return Futures.completeOn(executor, Futures.started(read));
+        return BodyFuture.of(body, executor, Futures.started(read));
     }
 }

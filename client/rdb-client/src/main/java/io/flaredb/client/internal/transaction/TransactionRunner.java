@@ -98,8 +98,7 @@ public final class TransactionRunner {
             Deadline deadline) {
         ReadWriteSet state = new ReadWriteSet();
         AsyncTransaction tx =
-                new OptimisticTransaction(
-                        state, priority, deadline, function.continuingOn(readExecutor));
+                new OptimisticTransaction(state, priority, deadline, function, readExecutor);
         try {
             return CompletableFuture.supplyAsync(
                             () -> function.call(() -> body.apply(tx)), executor)
