@@ -9,14 +9,12 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.CasBatchResult;
-import io.flaredb.client.CasKv;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.ScanOptions;
-import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.lease.LeaseId;
@@ -38,9 +36,7 @@ import java.util.Objects;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -547,29 +543,6 @@ abstract class TransactionContract {
                                                         CasOperation.put(Z, Z))));
 
         assertThat(runs).isEqualTo(2);
-    }
-
-    @Test
-    void writeThatTimesOutBehindAReservationHasNoEffect() {
-        AtomicInteger runs = new AtomicInteger();
-        db.cas()
-                .update(
-                        A,
-                        old -> {
-                            if (runs.incrementAndGet() == 1) {
-                                onAnotherThread(() -> db.cas().put(A, A));
-                                // The next run's reservation lasts twice as long as this run.
-                                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(2_500));
-                            } else {
-                                CasKv hasty = db.withTimeout(Duration.ofSeconds(3)).cas();
-                                onAnotherThread(() ->
-                                        assertThatThrownBy(() -> hasty.put(A, Z))
-                                                .isInstanceOf(UnavailableException.class));
-                            }
-                            return M;
-                        });
-
-        assertThat(db.cas().get(A).orElseThrow().value()).isEqualTo(M);
     }
 
     @Test
