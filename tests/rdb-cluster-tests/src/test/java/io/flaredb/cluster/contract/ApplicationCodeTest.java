@@ -17,6 +17,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.recipe.ElectedLeader;
 import io.flaredb.client.recipe.ElectionListener;
+import io.flaredb.client.transaction.AsyncTransaction;
 import io.flaredb.client.typed.Codec;
 import io.flaredb.client.typed.TypedEvent;
 import io.flaredb.client.watch.WatchObserver;
@@ -46,6 +47,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks how the client calls the application's code. Both backends share that part. */
 @SuppressWarnings("NullAway.Init") // open sets the field
@@ -329,6 +331,26 @@ class ApplicationCodeTest {
 
             assertThat(failure.get(1, MINUTES)).isInstanceOf(InvalidRequestException.class);
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void asynchronousLoopOfThousandsOfStagesCompletes(boolean withOtherStages) {
+        assertThat(db.transactionAsync(tx -> countDown(tx, 5_000, withOtherStages)).join().value())
+                .isZero();
+    }
+
+    private static CompletableFuture<Integer> countDown(
+            AsyncTransaction tx, int left, boolean withOtherStages) {
+        if (left == 0) {
+            return CompletableFuture.completedFuture(0);
+        }
+        return tx.get(OUTER)
+                .thenComposeAsync(read ->
+                        withOtherStages
+                                ? CompletableFuture.runAsync(() -> {})
+                                        .thenCompose(done -> countDown(tx, left - 1, true))
+                                : countDown(tx, left - 1, false));
     }
 
     @Test
