@@ -38,7 +38,7 @@ interface RaftDriver extends AutoCloseable {
     /** Runs an action while a replica's apply thread is busy. May write an entry first. */
     void whileApplyStalls(long store, Runnable action);
 
-    /** Runs an action, which must not wait, while a leader takes no proposals from its queue. */
+    /** Runs an action, which must not wait, while a leader appends no proposals to its log. */
     void whileAppendsStall(long store, Runnable action);
 
     /** Lets the replicas run until a condition holds. Fails if that takes too long. */
