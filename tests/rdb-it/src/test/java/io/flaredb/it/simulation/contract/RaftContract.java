@@ -559,10 +559,10 @@ abstract class RaftContract extends RaftContractSteps {
         driver.whileAppendsStall(
                 1, () -> IntStream.range(0, 1_100).forEach(i -> outcomes.add(propose(1, "k" + i))));
 
+        driver.await(() -> outcomes.stream().allMatch(CompletableFuture::isDone));
         // The leader takes one batch from its queue before it stalls. If it does so late, the last
         // proposals fit again.
         assertThat(outcomes).anyMatch(CompletableFuture::isCompletedExceptionally);
-        driver.await(() -> outcomes.stream().allMatch(CompletableFuture::isDone));
         List<String> accepted = new ArrayList<>(List.of("first"));
         for (int i = 0; i < outcomes.size(); i++) {
             if (outcomes.get(i).isCompletedExceptionally()) {
