@@ -284,6 +284,32 @@ class EtcdServerTest {
     }
 
     @Test
+    void transactionReportsTheErrorOfItsFirstFailingOperation() {
+        var future =
+                RequestOp.newBuilder().setRequestRange(get("absent").setRevision(Long.MAX_VALUE));
+        var noLease =
+                RequestOp.newBuilder()
+                        .setRequestPut(put("absent", "").setLease(404).setIgnoreValue(true));
+
+        assertThatThrownBy(() ->
+                        space.kv()
+                                .txn(
+                                        TxnRequest.newBuilder()
+                                                .addSuccess(future)
+                                                .addSuccess(noLease)
+                                                .build()))
+                .hasMessageEndingWith("a future revision");
+        assertThatThrownBy(() ->
+                        space.kv()
+                                .txn(
+                                        TxnRequest.newBuilder()
+                                                .addSuccess(noLease)
+                                                .addSuccess(future)
+                                                .build()))
+                .hasMessageEndingWith("lease not found");
+    }
+
+    @Test
     void everyPageCountsTheRestOfItsRangeAtItsRevision() {
         for (int i = 0; i < 5; i++) {
             space.kv().put(put("page/" + i, "").build());

@@ -5,6 +5,7 @@ import static io.flaredb.etcd.EtcdRequests.get;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.common.collect.Lists;
@@ -43,6 +44,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
 import java.util.stream.IntStream;
@@ -153,6 +155,48 @@ class LargeResponseTest {
                                 .tags("grpc_method", "Range", "result", "cancelled")
                                 .timers())
                 .isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0", "2", "30"})
+    void rangeStreamHasSmallPartsOfOneRevisionAndTheOtherFieldsInTheLast(int limit) {
+        long revision = space.kv().put(put("big/~", "").build()).getHeader().getRevision();
+        List<KeyValue> expected = new ArrayList<>(stored);
+        expected.add(space.kv().range(get("big/~").build()).getKvs(0));
+        List<RangeResponse> parts = new ArrayList<>();
+
+        var stream =
+                space.kv()
+                        .withMaxInboundMessageSize(2 << 20)
+                        .rangeStream(range("big/", "big0").setLimit(limit).build());
+        parts.add(stream.next().getRangeResponse());
+        space.kv().deleteRange(delete("big/~", "").build());
+        stream.forEachRemaining(each -> parts.add(each.getRangeResponse()));
+
+        assertSame(
+                parts.stream().flatMap(each -> each.getKvsList().stream()).toList(),
+                limit == 0 ? expected : expected.subList(0, limit));
+        RangeResponse last = parts.removeLast().toBuilder().clearKvs().build();
+        assertThat(last.getHeader().getRevision()).isEqualTo(revision);
+        assertThat(last.getCount()).isEqualTo(expected.size());
+        assertThat(last.getMore()).isEqualTo(limit > 0);
+        assertThat(parts)
+                .map(each -> each.toBuilder().clearKvs().build())
+                .allMatch(RangeResponse.getDefaultInstance()::equals);
+    }
+
+    @Test
+    void rangeStreamRejectsTheOptionsThatEtcdRejects() {
+        Map.of(
+                        range("a", "b").setSortOrder(RangeRequest.SortOrder.DESCEND),
+                                "UNIMPLEMENTED: RangeStream does not support custom sort orders",
+                        range("a", "b").setMaxModRevision(1),
+                                "UNIMPLEMENTED: RangeStream does not support revision filters",
+                        range("", "b").setMaxModRevision(1),
+                                "INVALID_ARGUMENT: etcdserver: key is not provided")
+                .forEach((request, error) ->
+                        assertThatThrownBy(() -> space.kv().rangeStream(request.build()).next())
+                                .hasMessage(error));
     }
 
     @Test

@@ -26,7 +26,7 @@ public interface ResponseWriter {
     }
 
     /**
-     * Sends a serialized message.
+     * Sends a serialized message. Over HTTP/2, further messages may follow.
      *
      * @param chunkBytes about the most that the writer buffers
      * @param awaitSent blocks until a chunk has been sent, and throws if it cannot be

@@ -103,14 +103,11 @@ final class KeySpaceUpdate {
         ExtensionBatch changes = batch.extensions().newChild();
         var tentative = new MvccWriter(changes, reader().layout(), PendingRevision.of(state));
         TxnPlan plan = TxnPlan.of(request, tentative.reader().metered(costBytes), revision);
-        if (request.hasPut()) { // etcd checks the lease first only outside a transaction
-            checkLease(request.getPut());
-        }
         plan.forEachOperation(operation -> {
-            checkKeyExists(operation.getRequestPut(), tentative.reader());
             checkLease(operation.getRequestPut());
+            checkKeyExists(operation.getRequestPut(), tentative.reader());
+            TxnPlan.checkRevisionOf(operation, state.getCompactRevision(), revision);
         });
-        plan.checkRevisions(state.getCompactRevision(), revision);
         if (request.getIsExpensive()) {
             steps.start(plan);
             return null;

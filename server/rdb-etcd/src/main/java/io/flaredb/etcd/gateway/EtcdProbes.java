@@ -25,8 +25,10 @@ record EtcdProbes(KeySpaceClient keySpace) {
             new HttpReply(
                     200,
                     HttpResponder.JSON,
-                    "{\"etcdserver\":\"%s\",\"etcdcluster\":\"3.5.0\"}"
-                            .formatted(EtcdMaintenanceService.ETCD_VERSION));
+                    "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%<s\"}"
+                            .formatted(
+                                    EtcdMaintenanceService.ETCD_VERSION,
+                                    EtcdMaintenanceService.MINOR_VERSION));
 
     /** Returns the reply for one of {@link #PATHS}. The future does not fail. */
     CompletableFuture<HttpReply> get(String path, Map<String, List<String>> query) {

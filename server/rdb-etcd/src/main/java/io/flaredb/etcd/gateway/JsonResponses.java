@@ -9,8 +9,8 @@ import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
 /**
- * Encodes errors as grpc-gateway does. Builds of etcd 3.5 use two versions of that library, so an
- * error has the fields of both.
+ * Encodes errors as grpc-gateway does. etcd 3.5 and 3.6 use different versions of it, so an error
+ * has the fields of both.
  */
 final class JsonResponses {
 

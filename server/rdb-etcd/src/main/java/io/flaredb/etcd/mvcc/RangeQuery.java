@@ -68,7 +68,7 @@ public final class RangeQuery {
         return request.getSortOrder() == RangeRequest.SortOrder.DESCEND;
     }
 
-    private static boolean hasFilter(RangeRequest request) {
+    public static boolean hasFilter(RangeRequest request) {
         return (request.getMinModRevision()
                         | request.getMaxModRevision()
                         | request.getMinCreateRevision()

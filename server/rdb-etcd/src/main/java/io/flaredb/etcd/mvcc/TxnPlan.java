@@ -59,18 +59,16 @@ public record TxnPlan(boolean succeeded, List<RequestOp> operations, List<TxnPla
     }
 
     /**
-     * Checks the revisions that the ranges request.
+     * Checks the revision that an operation requests, if it is a range.
      *
      * @param oldest the lowest revision that may be read
-     * @throws EtcdException if one is compacted or in the future
+     * @throws EtcdException if it is compacted or in the future
      */
-    public void checkRevisions(long oldest, long current) {
-        forEachOperation(operation -> {
-            long revision = operation.getRequestRange().getRevision();
-            if (revision != 0) {
-                checkRevision(revision, oldest, current);
-            }
-        });
+    public static void checkRevisionOf(RequestOp operation, long oldest, long current) {
+        long revision = operation.getRequestRange().getRevision();
+        if (revision != 0) {
+            checkRevision(revision, oldest, current);
+        }
     }
 
     /** Throws an {@link EtcdException} unless a revision is within the given ones. */

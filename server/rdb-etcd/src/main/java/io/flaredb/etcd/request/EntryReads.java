@@ -106,7 +106,9 @@ record EntryReads(KeySpaceReads reads, KeyCounts counts, ExtensionStorage storag
                     long oldest = isReplay ? state.getSweepRevision() : state.getCompactRevision();
                     TxnPlan.checkRevision(revision, oldest, state.getRevision());
                     TxnPlan plan = TxnPlan.of(request, reader, revision);
-                    plan.checkRevisions(isReplay && oldest == 0 ? -1 : oldest, revision);
+                    plan.forEachOperation(each ->
+                            TxnPlan.checkRevisionOf(
+                                    each, isReplay && oldest == 0 ? -1 : oldest, revision));
                     return Objects.requireNonNull(
                             TxnRunner.reading(reader, counts.on(reader, state), revision)
                                     .run(request, plan))

@@ -5,14 +5,17 @@ import com.google.common.collect.Sets;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.storage.mutation.KeyRangeSet;
+import io.grpc.Status;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -21,7 +24,7 @@ import java.util.Set;
  * Validates requests in etcd's order. Methods throw {@link IllegalArgumentException} with its
  * texts.
  */
-final class EtcdValidator {
+public final class EtcdValidator {
 
     /** The keys that a list of operations may put, and the ranges that it may delete. */
     private record Writes(Set<Bytes> puts, KeyRangeSet deletes) {}
@@ -38,6 +41,25 @@ final class EtcdValidator {
                 range.getSortOrder() != RangeRequest.SortOrder.UNRECOGNIZED
                         && range.getSortTarget() != RangeRequest.SortTarget.UNRECOGNIZED,
                 EtcdError.INVALID_SORT_OPTION);
+    }
+
+    /** Throws an {@link EtcdException} unless etcd's RangeStream accepts a request. */
+    public static void checkStream(RangeRequest range) {
+        try {
+            check(range);
+        } catch (IllegalArgumentException e) {
+            throw new EtcdException(Status.INVALID_ARGUMENT.withDescription(e.getMessage()));
+        }
+        boolean isSorted =
+                range.getSortOrder() != RangeRequest.SortOrder.NONE
+                        && (range.getSortOrder() != RangeRequest.SortOrder.ASCEND
+                                || range.getSortTarget() != RangeRequest.SortTarget.KEY);
+        if (isSorted || RangeQuery.hasFilter(range)) {
+            throw new EtcdException(
+                    Status.UNIMPLEMENTED.withDescription(
+                            "RangeStream does not support "
+                                    + (isSorted ? "custom sort orders" : "revision filters")));
+        }
     }
 
     static void check(PutRequest put) {

@@ -45,6 +45,7 @@ record MaintenanceReads(StorageEngine engine, KeySpaceReads reads) {
                             StatusResponse.newBuilder()
                                     .setDbSize(Math.max(MIN_SIZE_BYTES, sizeBytes))
                                     .setDbSizeInUse(Math.max(MIN_SIZE_BYTES, sizeBytes))
+                                    .setDbSizeQuota(engine.replicas().diskSpace().diskBytes())
                                     .setLeader(leader == null ? 0 : leader.storeId())
                                     .setRaftIndex(appliedIndex)
                                     .setRaftAppliedIndex(appliedIndex);

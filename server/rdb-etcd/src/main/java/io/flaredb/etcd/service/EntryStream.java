@@ -88,21 +88,31 @@ final class EntryStream extends InputStream {
         if (remaining == 0) {
             return -1;
         }
-        if (page == null) {
-            page = fetch();
-        }
-        ByteString encoded = page.getEncoded();
+        EntryPage current = loadPage();
+        ByteString encoded = current.getEncoded();
         int size = Math.min(length, encoded.size() - offset);
         encoded.substring(offset, offset + size).copyTo(target, start);
         offset += size;
         if (offset == encoded.size()) {
-            request.getEntriesBuilder().setCount(remaining - page.getCount());
+            request.getEntriesBuilder().setCount(remaining - current.getCount());
             // A copy does not retain the page.
-            request.setAfterKey(ByteString.copyFrom(page.getLastKey().toByteArray()));
+            request.setAfterKey(ByteString.copyFrom(current.getLastKey().toByteArray()));
             offset = 0;
             close();
         }
         return size;
+    }
+
+    /** Returns the page of the next byte. A caller that keeps it defeats {@link #yieldMemory}. */
+    EntryPage loadPage() {
+        if (page == null) {
+            page = fetch();
+        }
+        return page;
+    }
+
+    boolean isAtLastPage() {
+        return loadPage().getCount() == request.getEntries().getCount();
     }
 
     private EntryPage fetch() {

@@ -12,15 +12,19 @@ import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.PutResponse;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.RangeStreamResponse;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.etcd.proto.TxnResponse;
+import io.flaredb.etcd.request.EtcdValidator;
 import io.flaredb.etcd.request.RequestTraits;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.rpc.time.TaskScheduler;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
+import io.grpc.MethodDescriptor;
 import io.grpc.ServerServiceDefinition;
+import io.grpc.ServiceDescriptor;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -28,6 +32,15 @@ import java.util.function.Function;
 /** Serves etcd's {@code KV} service. Thread-safe. */
 public final class EtcdKvService implements BindableService {
     private static final Duration SWEEP_POLL_INTERVAL = Duration.ofMillis(20);
+
+    /**
+     * The wire does not show the type of a method. As a unary one, it has the admission control and
+     * the memory limits of Range. Its further messages bypass gRPC.
+     */
+    private static final MethodDescriptor<RangeRequest, RangeStreamResponse> RANGE_STREAM =
+            KVGrpc.getRangeStreamMethod().toBuilder()
+                    .setType(MethodDescriptor.MethodType.UNARY)
+                    .build();
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
@@ -45,7 +58,16 @@ public final class EtcdKvService implements BindableService {
 
     @Override
     public ServerServiceDefinition bindService() {
-        return ServerServiceDefinition.builder(KVGrpc.getServiceDescriptor())
+        ServiceDescriptor declared = KVGrpc.getServiceDescriptor();
+        var served =
+                ServiceDescriptor.newBuilder(declared.getName())
+                        .setSchemaDescriptor(declared.getSchemaDescriptor());
+        declared.getMethods()
+                .forEach(each ->
+                        served.addMethod(
+                                each.equals(KVGrpc.getRangeStreamMethod()) ? RANGE_STREAM : each));
+        return ServerServiceDefinition.builder(served.build())
+                .addMethod(RANGE_STREAM, binder.paged(this::rangeStream))
                 .addMethod(KVGrpc.getRangeMethod(), binder.paged(this::range))
                 .addMethod(KVGrpc.getPutMethod(), binder.paged(this::put))
                 .addMethod(KVGrpc.getDeleteRangeMethod(), binder.paged(this::deleteRange))
@@ -60,6 +82,19 @@ public final class EtcdKvService implements BindableService {
                 KeySpaceRequest.newBuilder().setRange(request).build(),
                 context,
                 response -> response.getRange().toBuilder().setHeader(header(response)).build());
+    }
+
+    private CompletableFuture<KvResponse<RangeStreamResponse>> rangeStream(
+            RangeRequest request, RequestContext context) {
+        EtcdValidator.checkStream(request);
+        return execute(
+                KeySpaceRequest.newBuilder().setRange(request).build(),
+                context,
+                response ->
+                        RangeStreamResponse.newBuilder()
+                                .setRangeResponse(
+                                        response.getRange().toBuilder().setHeader(header(response)))
+                                .build());
     }
 
     public CompletableFuture<KvResponse<PutResponse>> put(

@@ -5,6 +5,7 @@ import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmResponse;
 import io.flaredb.etcd.proto.AlarmType;
 import io.flaredb.etcd.proto.DefragmentResponse;
+import io.flaredb.etcd.proto.DowngradeInfo;
 import io.flaredb.etcd.proto.HashKVRequest;
 import io.flaredb.etcd.proto.HashKVResponse;
 import io.flaredb.etcd.proto.HashPage;
@@ -27,7 +28,10 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class EtcdMaintenanceService implements BindableService {
     /** The release of etcd whose behavior FlareDB has. Kubernetes selects features by it. */
-    public static final String ETCD_VERSION = "3.5.16";
+    public static final String ETCD_VERSION = "3.7.1";
+
+    /** etcd reports the versions of its cluster and its storage without a patch level. */
+    public static final String MINOR_VERSION = "3.7.0";
 
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
@@ -71,7 +75,9 @@ public final class EtcdMaintenanceService implements BindableService {
                     var status =
                             response.getStatus().toBuilder()
                                     .setHeader(keySpace.header(response.getRevision()))
-                                    .setVersion(ETCD_VERSION);
+                                    .setVersion(ETCD_VERSION)
+                                    .setStorageVersion(MINOR_VERSION)
+                                    .setDowngradeInfo(DowngradeInfo.getDefaultInstance());
                     status.setRaftTerm(status.getHeader().getRaftTerm());
                     if (status.getLeader() == 0) {
                         status.addErrors(
@@ -138,6 +144,10 @@ public final class EtcdMaintenanceService implements BindableService {
                                 HashKVResponse.newBuilder()
                                         .setHeader(keySpace.header(response.getRevision()))
                                         .setHash(sum)
+                                        .setHashRevision(
+                                                page.getRevision() > 0
+                                                        ? page.getRevision()
+                                                        : response.getRevision())
                                         .setCompactRevision(response.getHash().getCompactRevision())
                                         .build());
                     } else {

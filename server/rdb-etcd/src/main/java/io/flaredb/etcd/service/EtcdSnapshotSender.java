@@ -134,7 +134,10 @@ public final class EtcdSnapshotSender
 
         private void sendFile(FileChannel file, ResponseHeader header)
                 throws IOException, InterruptedException {
-            var response = SnapshotResponse.newBuilder().setHeader(header);
+            var response =
+                    SnapshotResponse.newBuilder()
+                            .setHeader(header)
+                            .setVersion(EtcdMaintenanceService.MINOR_VERSION);
             Hasher hasher = Hashing.sha256().newHasher();
             long remainingBytes = file.size();
             ByteBuffer chunk = ByteBuffer.allocate(CHUNK_BYTES);

@@ -1,5 +1,6 @@
 package io.flaredb.etcd.service;
 
+import com.google.common.io.ByteStreams;
 import com.google.common.util.concurrent.Uninterruptibles;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
@@ -15,6 +16,7 @@ import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.PutResponse;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.RangeStreamResponse;
 import io.flaredb.etcd.proto.ResponseOp;
 import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.net.flow.Futures;
@@ -166,6 +168,10 @@ public final class KvResponse<R extends Message> {
     @SuppressWarnings("unchecked") // the default instance is that of R
     Status writeTo(ResponseWriter writer, int chunkBytes) {
         try {
+            if (message instanceof RangeStreamResponse stream) {
+                writePages(stream.getRangeResponse(), writer, chunkBytes);
+                return Status.OK;
+            }
             Encoding encoding = encode(message);
             message = (R) message.getDefaultInstanceForType(); // frees the decoded entries
             if (encoding.sizeBytes > Integer.MAX_VALUE) {
@@ -173,18 +179,38 @@ public final class KvResponse<R extends Message> {
                         "grpc: trying to send message larger than max (%d vs. %d)"
                                 .formatted(encoding.sizeBytes, Integer.MAX_VALUE));
             }
-            writer.write(
-                    message.getDescriptorForType(),
-                    encoding.open(),
-                    (int) encoding.sizeBytes,
-                    chunkBytes,
-                    this::awaitSent);
+            write(encoding, writer, chunkBytes);
             return Status.OK;
         } catch (IOException | RuntimeException e) {
             return statusOf(e);
         } finally {
             release();
         }
+    }
+
+    /** Sends each page as a message. The last one also has the other fields of the response. */
+    private void writePages(RangeResponse range, ResponseWriter writer, int chunkBytes)
+            throws IOException {
+        EntryStream list = openNextList(range);
+        for (boolean isLast = false; !isLast; ) {
+            int pageBytes = list.loadPage().getEncoded().size();
+            isLast = list.isAtLastPage();
+            Encoding part = new Encoding(isLast ? range : RangeResponse.getDefaultInstance());
+            part.add(ByteStreams.limit(list, pageBytes), pageBytes);
+            Encoding wrapper = new Encoding(RangeStreamResponse.getDefaultInstance());
+            wrapper.addField(RangeStreamResponse.RANGE_RESPONSE_FIELD_NUMBER, part);
+            write(wrapper, writer, chunkBytes);
+        }
+    }
+
+    private void write(Encoding encoding, ResponseWriter writer, int chunkBytes)
+            throws IOException {
+        writer.write(
+                message.getDescriptorForType(),
+                encoding.open(),
+                (int) encoding.sizeBytes,
+                chunkBytes,
+                this::awaitSent);
     }
 
     private Status statusOf(Exception failure) {
@@ -230,16 +256,20 @@ public final class KvResponse<R extends Message> {
         Encoding encoding = new Encoding(response);
         if (lists.size() < deferred.size()
                 && deferred.get(lists.size()).getOperation() == operations) {
-            var first =
-                    EntryPageRequest.newBuilder()
-                            .setEntries(deferred.get(lists.size()))
-                            .setFieldNumber(listFieldOf(response))
-                            .setHold(hold);
-            EntryStream list = new EntryStream(keySpace, memory, context, first.build());
-            lists.add(list);
+            EntryStream list = openNextList(response);
             encoding.add(list, list.sizeBytes());
         }
         return encoding;
+    }
+
+    private EntryStream openNextList(Message response) {
+        var first =
+                EntryPageRequest.newBuilder()
+                        .setEntries(deferred.get(lists.size()))
+                        .setFieldNumber(listFieldOf(response))
+                        .setHold(hold);
+        lists.add(new EntryStream(keySpace, memory, context, first.build()));
+        return lists.getLast();
     }
 
     private static int operationsOf(Message response) {

@@ -237,7 +237,10 @@ public final class EtcdWatchStream {
         }
     }
 
-    /** A lower revision than that of a sent event would make a resuming client repeat events. */
+    /**
+     * A client resumes after the reported revision. That must not be before a sent event or the
+     * start of a watcher.
+     */
     private void sendRequestedProgress() {
         if (progressRequested
                 && !released
@@ -247,7 +250,8 @@ public final class EtcdWatchStream {
                 && compacted.isEmpty()
                 && behind.isEmpty()) {
             progressRequested = false;
-            if (!watchers.all().isEmpty()) {
+            if (!watchers.all().isEmpty()
+                    && watchers.all().stream().noneMatch(each -> each.isAheadOf(feed.revision()))) {
                 send(response(NO_WATCH_ID, feed.revision()));
             }
         }

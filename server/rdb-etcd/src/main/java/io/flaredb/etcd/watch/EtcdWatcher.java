@@ -254,9 +254,10 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
     /** Counts a progress interval. Returns whether a notification at a revision is due. */
     boolean endInterval(long revision) {
         silentIntervals = Math.min(2, silentIntervals + 1); // the first one is incomplete
-        return wantsProgress
-                && silentIntervals == 2
-                && !hasPending()
-                && next.revision() <= revision + 1;
+        return wantsProgress && silentIntervals == 2 && !hasPending() && !isAheadOf(revision);
+    }
+
+    boolean isAheadOf(long revision) {
+        return next.revision() > revision + 1;
     }
 }

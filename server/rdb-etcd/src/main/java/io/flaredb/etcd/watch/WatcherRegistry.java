@@ -1,6 +1,7 @@
 package io.flaredb.etcd.watch;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.WatchCreateRequest;
@@ -45,9 +46,14 @@ final class WatcherRegistry {
      * Registers a watcher.
      *
      * @throws WatchRejectedException if a permission or a limit does not allow it
-     * @throws InvalidWatchException if the range is empty or the ID is in use
+     * @throws InvalidWatchException if the revision is negative, the range is empty or the ID is in
+     *     use
      */
     EtcdWatcher create(WatchCreateRequest request, KeySpaceState state, EtcdWatchStream stream) {
+        if (request.getStartRevision() < 0) {
+            throw new InvalidWatchException(
+                    String.valueOf(EtcdError.COMPACTED.status().getDescription()));
+        }
         KeyRange range =
                 KeySpaceLayout.rangeOf(
                         request.getKey().isEmpty() ? KeySpaceLayout.ZERO_BYTE : request.getKey(),

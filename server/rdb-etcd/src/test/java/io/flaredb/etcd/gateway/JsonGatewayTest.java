@@ -180,7 +180,8 @@ class JsonGatewayTest {
     @Test
     void healthReportsAnAlarm() throws Exception {
         assertThat(fetch("/version").body())
-                .isEqualTo("{\"etcdserver\":\"3.5.16\",\"etcdcluster\":\"3.5.0\"}");
+                .isEqualTo(
+                        "{\"etcdserver\":\"3.7.1\",\"etcdcluster\":\"3.7.0\",\"storage\":\"3.7.0\"}");
         post("/v3/maintenance/alarm", "{\"action\":\"ACTIVATE\",\"alarm\":\"NOSPACE\"}");
         try {
             assertThat(fetch("/health").statusCode()).isEqualTo(503);

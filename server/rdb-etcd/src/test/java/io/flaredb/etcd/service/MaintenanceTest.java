@@ -66,7 +66,10 @@ class MaintenanceTest {
 
         StatusResponse after = maintenance.status(STATUS);
 
-        assertThat(after.getVersion()).isEqualTo("3.5.16");
+        assertThat(after.getVersion()).isEqualTo("3.7.1");
+        assertThat(after.getStorageVersion()).isEqualTo("3.7.0");
+        assertThat(after.getDbSizeQuota()).isGreaterThan(after.getDbSize());
+        assertThat(after.hasDowngradeInfo()).isTrue();
         assertThat(after.getHeader().getRevision()).isEqualTo(revision);
         assertThat(after.getLeader()).isPositive().isEqualTo(after.getHeader().getMemberId());
         assertThat(after.getRaftIndex()).isGreaterThan(before.getRaftIndex());
@@ -86,6 +89,12 @@ class MaintenanceTest {
         write("hash/z", "second");
 
         assertThat(hashAt(revision)).isEqualTo(hash);
+        assertThat(List.of(revision, 0L))
+                .map(each ->
+                        maintenance
+                                .hashKV(HashKVRequest.newBuilder().setRevision(each).build())
+                                .getHashRevision())
+                .containsExactly(revision, revision + 1);
         assertThat(hashAt(0))
                 .isNotEqualTo(hash)
                 .isEqualTo(maintenance.hash(HashRequest.getDefaultInstance()).getHash());

@@ -187,6 +187,36 @@ class EtcdWatchTest {
     }
 
     @Test
+    void rejectsANegativeStartRevision() {
+        Client client = new Client(dispatcher(TINY));
+
+        client.stream.onRequest(create(all().setStartRevision(-1)));
+
+        assertThat(client.next())
+                .returns(-1L, WatchResponse::getWatchId)
+                .returns(true, WatchResponse::getCanceled)
+                .returns(
+                        "etcdserver: mvcc: required revision has been compacted",
+                        WatchResponse::getCancelReason);
+    }
+
+    /** A client resumes after the revision of a notification, which would be before its start. */
+    @Test
+    void reportsNoProgressWhileAWatcherStartsInTheFuture() {
+        long now = write("a", "0");
+        Client client = new Client(dispatcher(TINY));
+        client.watch(all().setStartRevision(now + 2));
+
+        client.stream.onRequest(
+                WatchRequest.newBuilder()
+                        .setProgressRequest(WatchProgressRequest.getDefaultInstance())
+                        .build());
+        client.stream.onRequest(create(all()));
+
+        assertThat(client.next().getCreated()).isTrue();
+    }
+
+    @Test
     void appliesFiltersAndStartsInTheFuture() {
         long now = write("a", "0");
         Client client = new Client(dispatcher(TINY));

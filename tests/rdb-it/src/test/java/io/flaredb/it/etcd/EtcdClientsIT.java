@@ -107,7 +107,7 @@ class EtcdClientsIT {
                         event: PUT jetcd/b=3
                         event: DELETE jetcd/b=
                         members: 1
-                        version: 3.5.16\
+                        version: 3.7.1\
                         """);
     }
 

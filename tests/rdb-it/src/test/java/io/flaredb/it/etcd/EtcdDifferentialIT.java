@@ -11,6 +11,7 @@ import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.DeleteRangeRequest;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseLeasesRequest;
@@ -23,9 +24,13 @@ import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
 import io.flaredb.etcd.proto.MemberListResponse;
 import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.StatusResponse;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.TxnResponse;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
@@ -47,6 +52,7 @@ import java.util.Objects;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -61,6 +67,10 @@ class EtcdDifferentialIT {
     private static final long SEED = TestSeed.get();
     private static final int REQUESTS = Integer.getInteger("flaredb.it.etcdRequests", 800);
     private static final int MAX_WATCHES = 4;
+
+    /** If several operations of a transaction fail, older versions of etcd report another one. */
+    private static final String FAILED_OPERATION =
+            ".*(key not found|lease not found|required revision).*";
 
     /** The same watch on both servers. */
     private record OpenWatch(
@@ -81,6 +91,9 @@ class EtcdDifferentialIT {
     /** Only etcd's leader knows when leases expire, so its followers list them in any order. */
     private boolean ignoresLeaseOrder;
 
+    /** From 3.7 on, etcd has RangeStream, and omits the leases from a keys-only range. */
+    private boolean isEtcd37;
+
     @Test
     @SuppressWarnings("SystemOut")
     void respondsLikeEtcd(@TempDir Path directory) throws Exception {
@@ -90,6 +103,7 @@ class EtcdDifferentialIT {
             tested.awaitVersion();
             etcd = new ClusterObserver(List.of(reference.address()));
             flaredb = new ClusterObserver(List.of(tested.address()));
+            detectVersion();
             for (int i = 0; i < REQUESTS; i++) {
                 step();
             }
@@ -115,6 +129,7 @@ class EtcdDifferentialIT {
             ignoresLeaseOrder = true;
             etcd = new ClusterObserver(reference.addresses());
             flaredb = new ClusterObserver(tested.addresses());
+            detectVersion();
             compareMembers(List.of(0, 1, 2));
 
             Node leader = tested.killLeader();
@@ -130,6 +145,15 @@ class EtcdDifferentialIT {
             tested.restartAll();
             compareMembers(List.of(0, 1, 2));
         }
+    }
+
+    private void detectVersion() {
+        etcd.awaitLeader();
+        String version =
+                MaintenanceGrpc.newBlockingStub(etcd.channel())
+                        .status(StatusRequest.getDefaultInstance())
+                        .getVersion();
+        isEtcd37 = !version.matches("3\\.[456]\\..*");
     }
 
     /**
@@ -163,6 +187,9 @@ class EtcdDifferentialIT {
         int choice = random.nextInt(100);
         if (choice < 25) {
             compare(KVGrpc.getRangeMethod(), requests.range());
+            if (isEtcd37) {
+                compareStream(requests.streamedRange());
+            }
         } else if (choice < 50) {
             compare(KVGrpc.getPutMethod(), requests.put());
         } else if (choice < 56) {
@@ -182,6 +209,28 @@ class EtcdDifferentialIT {
             if (compare(KVGrpc.getCompactMethod(), request.build())) {
                 compactRevision = request.getRevision();
             }
+        }
+    }
+
+    private void compareStream(RangeRequest request) {
+        assertThat(stream(flaredb, request))
+                .as("seed %d, revision %d: RangeStream {%s}", SEED, revision, request)
+                .isEqualTo(stream(etcd, request));
+        outcomes.merge("RangeStream", 1, Integer::sum);
+    }
+
+    /** Merges the parts, whose sizes differ. */
+    private Object stream(ClusterObserver server, RangeRequest request) {
+        var merged = RangeResponse.newBuilder();
+        try {
+            KVGrpc.newBlockingStub(server.channel())
+                    .withWaitForReady()
+                    .withDeadlineAfter(FlareProcess.DEADLINE)
+                    .rangeStream(request)
+                    .forEachRemaining(each -> merged.mergeFrom(each.getRangeResponse()));
+            return normalize(server, merged.build());
+        } catch (StatusRuntimeException e) {
+            return String.valueOf(e.getMessage());
         }
     }
 
@@ -215,7 +264,15 @@ class EtcdDifferentialIT {
     private <Q extends Message, R extends Message> boolean compare(
             MethodDescriptor<Q, R> method, Q request) {
         Object expected = call(etcd, method, request);
-        assertThat(call(flaredb, method, request))
+        Object actual = call(flaredb, method, request);
+        if (!isEtcd37
+                && request instanceof TxnRequest
+                && Stream.of(expected, actual)
+                        .allMatch(each ->
+                                each instanceof String error && error.matches(FAILED_OPERATION))) {
+            return false;
+        }
+        assertThat(actual)
                 .as(
                         "seed %d, revision %d: %s {%s}",
                         SEED, revision, method.getBareMethodName(), request)
@@ -280,6 +337,8 @@ class EtcdDifferentialIT {
                                     .setRaftTerm(
                                             status.getRaftTerm()
                                                     - status.getHeader().getRaftTerm());
+                    case RangeResponse range when isEtcd37 -> omitLeases(range.toBuilder());
+                    case TxnResponse txn when isEtcd37 -> omitLeases(txn.toBuilder());
                     default -> response.toBuilder();
                 };
         FieldDescriptor field = response.getDescriptorForType().findFieldByName("header");
@@ -291,6 +350,26 @@ class EtcdDifferentialIT {
         return normalized
                 .setField(field, ResponseHeader.newBuilder().setRevision(revision).build())
                 .build();
+    }
+
+    @CanIgnoreReturnValue
+    private static RangeResponse.Builder omitLeases(RangeResponse.Builder range) {
+        range.getKvsBuilderList().stream()
+                .filter(each -> each.getValue().isEmpty())
+                .forEach(KeyValue.Builder::clearLease);
+        return range;
+    }
+
+    @CanIgnoreReturnValue
+    private static TxnResponse.Builder omitLeases(TxnResponse.Builder txn) {
+        for (var each : txn.getResponsesBuilderList()) {
+            if (each.hasResponseRange()) {
+                omitLeases(each.getResponseRangeBuilder());
+            } else if (each.hasResponseTxn()) {
+                omitLeases(each.getResponseTxnBuilder());
+            }
+        }
+        return txn;
     }
 
     private void openWatch() throws Exception {

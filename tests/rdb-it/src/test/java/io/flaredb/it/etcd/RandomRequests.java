@@ -83,6 +83,15 @@ final class RandomRequests {
                 .build();
     }
 
+    /** With a sort target but no order, etcd resumes and counts after the wrong key. */
+    RangeRequest streamedRange() {
+        RangeRequest.Builder range = range().toBuilder();
+        if (!oneIn(4)) {
+            range.clearSortOrder();
+        }
+        return (range.getSortOrderValue() == 0 ? range.clearSortTarget() : range).build();
+    }
+
     PutRequest put() {
         return PutRequest.newBuilder()
                 .setKey(keyOrEmpty())

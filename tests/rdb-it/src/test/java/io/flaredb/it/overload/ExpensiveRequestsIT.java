@@ -220,7 +220,10 @@ class ExpensiveRequestsIT {
             Node node = anyNode();
             String user =
                     method.getName().matches("Compact|Hash.*|Export.*|LeaseList") ? "root" : "app";
-            boolean asJson = api == Api.ETCD && random.nextInt(4) == 0;
+            boolean asJson =
+                    api == Api.ETCD
+                            && !method.getName().equals("RangeStream")
+                            && random.nextInt(4) == 0;
             log(
                     "%s %s on %s, %s, caller %s"
                             .formatted(

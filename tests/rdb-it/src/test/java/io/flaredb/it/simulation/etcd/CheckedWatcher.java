@@ -21,7 +21,6 @@ final class CheckedWatcher {
     private long nextRevision;
 
     private EtcdModel.Mark requested;
-    private long requestedRevision;
 
     CheckedWatcher(World world, EtcdModel model, WatchCreateRequest request) {
         this.world = world;
@@ -35,7 +34,6 @@ final class CheckedWatcher {
     WatchCreateRequest.Builder resume() {
         fragments.clear();
         requested = model.mark();
-        requestedRevision = nextRevision;
         return request.toBuilder().setStartRevision(nextRevision);
     }
 
@@ -96,11 +94,12 @@ final class CheckedWatcher {
                         && fragments.isEmpty()
                         && eventsThrough(revision).isEmpty(),
                 "receives progress at the revision " + revision + " before its events");
-        // Only a watcher that starts in the future can be ahead.
-        require(
-                revision >= nextRevision - 1 || nextRevision == requestedRevision,
-                "receives progress at the old revision " + revision);
+        require(revision >= nextRevision - 1, "receives progress at the old revision " + revision);
         nextRevision = Math.max(nextRevision, revision + 1);
+    }
+
+    boolean startsInTheFuture() {
+        return nextRevision > model.state().revision() + 1;
     }
 
     boolean hasReceivedAll() {

@@ -65,21 +65,15 @@ final class ModelTxn {
     }
 
     private @Nullable EtcdError findError(Message request) {
-        if (request instanceof PutRequest put && lacksLease(put)) {
-            return EtcdError.LEASE_NOT_FOUND;
-        }
-        List<Message> operations = flatten(request).toList();
-        for (Message operation : operations) {
+        for (Message operation : flatten(request).toList()) {
             if (operation instanceof PutRequest put) {
-                if ((put.getIgnoreValue() || put.getIgnoreLease()) && find(put.getKey()) == null) {
-                    return EtcdError.KEY_NOT_FOUND;
-                }
                 if (lacksLease(put)) {
                     return EtcdError.LEASE_NOT_FOUND;
                 }
+                if ((put.getIgnoreValue() || put.getIgnoreLease()) && find(put.getKey()) == null) {
+                    return EtcdError.KEY_NOT_FOUND;
+                }
             }
-        }
-        for (Message operation : operations) {
             if (operation instanceof RangeRequest range && range.getRevision() > 0) {
                 if (range.getRevision() > state.revision()) {
                     return EtcdError.FUTURE_REVISION;

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseGrantResponse;
@@ -18,6 +19,7 @@ import io.flaredb.etcd.proto.LeaseStatus;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
 import io.flaredb.etcd.proto.RangeRequest;
+import io.flaredb.etcd.proto.RangeStreamResponse;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.it.simulation.world.World;
@@ -66,8 +68,23 @@ final class RequestClient {
     }
 
     CompletableFuture<?> range(RangeRequest request) {
+        boolean isStreamed =
+                request.getSortOrder() == RangeRequest.SortOrder.NONE
+                        && !RangeQuery.hasFilter(request)
+                        && world.chance(0.5);
         return call(
-                KVGrpc.getRangeMethod(), request, (reply, sent) -> checkRead(request, reply, sent));
+                isStreamed ? KVGrpc.getRangeStreamMethod() : KVGrpc.getRangeMethod(),
+                request,
+                (reply, sent) -> checkRead(request, reply, sent));
+    }
+
+    /** Returns the only response of a call, or the merged parts of a range. */
+    private static Message merge(List<? extends Message> responses) {
+        Message.Builder merged = responses.getFirst().newBuilderForType();
+        responses.forEach(merged::mergeFrom);
+        return merged instanceof RangeStreamResponse.Builder stream
+                ? stream.getRangeResponse()
+                : merged.build();
     }
 
     /** Sends a put, a deletion, a transaction, a compaction or a revocation. */
@@ -258,7 +275,7 @@ final class RequestClient {
                                     status -> {
                                         Reply reply =
                                                 status.isOk()
-                                                        ? Reply.of(responses.getFirst())
+                                                        ? Reply.of(merge(responses))
                                                         : Reply.of(status);
                                         endpoints.process.trace(name + " returns " + reply);
                                         world.reached(

@@ -87,7 +87,10 @@ final class WatchClient {
         /** The revisions at which the unanswered progress requests were sent. */
         private final Queue<Long> progressRequests = new ArrayDeque<>();
 
-        /** Whether a progress request needs a response. One without watchers has none. */
+        /**
+         * Whether a progress request needs a response. It has none without watchers, or with a
+         * future one.
+         */
         private boolean isProgressDue;
 
         /** The watcher whose next fragment must follow. */
@@ -117,7 +120,10 @@ final class WatchClient {
                 call.stall(world.between(10 * MILLISECOND, 8 * SECOND));
             } else if (world.chance(0.4)) {
                 progressRequests.add(model.mark().state().revision());
-                isProgressDue = !byId.isEmpty() && cancelling.isEmpty();
+                isProgressDue =
+                        !byId.isEmpty()
+                                && cancelling.isEmpty()
+                                && watchers.stream().noneMatch(CheckedWatcher::startsInTheFuture);
                 send(
                         WatchRequest.newBuilder()
                                 .setProgressRequest(WatchProgressRequest.getDefaultInstance()));
@@ -130,6 +136,7 @@ final class WatchClient {
 
         private void create(CheckedWatcher watcher) {
             long id = world.chance(0.5) ? 0 : FIRST_OWN_ID + world.nextSequence();
+            isProgressDue &= !watcher.startsInTheFuture();
             creating.add(new Creation(watcher, id));
             send(WatchRequest.newBuilder().setCreateRequest(watcher.resume().setWatchId(id)));
         }
