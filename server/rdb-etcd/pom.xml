@@ -30,6 +30,10 @@
       <artifactId>gson</artifactId>
     </dependency>
     <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-registry-prometheus</artifactId>
+    </dependency>
+    <dependency>
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-client</artifactId>
     </dependency>

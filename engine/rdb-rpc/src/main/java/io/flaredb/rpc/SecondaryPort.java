@@ -95,6 +95,7 @@ public final class SecondaryPort implements AutoCloseable {
             DecodingLimits limits,
             ServerInterceptor authenticator,
             HttpProtocol http,
+            RpcMetrics metrics,
             Duration grace) {
         ServerEnvironment environment = primary.environment();
         this.connections = primary.connections();
@@ -144,9 +145,7 @@ public final class SecondaryPort implements AutoCloseable {
         filters.forEach(builder::addTransportFilter);
         primary.memory().install(builder, ConnectionLimiter::channelOf);
         interceptors.forEach(builder::intercept);
-        if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
-            builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
-        }
+        builder.addStreamTracerFactory(metrics);
         builder.addService(
                 ServerInterceptors.intercept(
                         DecodingCallHandler.bind(

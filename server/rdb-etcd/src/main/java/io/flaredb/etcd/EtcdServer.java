@@ -6,6 +6,7 @@ import io.flaredb.etcd.gateway.JsonGateway;
 import io.flaredb.etcd.lock.EtcdElectionService;
 import io.flaredb.etcd.lock.EtcdLockService;
 import io.flaredb.etcd.lock.RecipeRunner;
+import io.flaredb.etcd.monitor.EtcdMetrics;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.Retention;
@@ -63,6 +64,7 @@ public final class EtcdServer implements AutoCloseable {
     private final StreamTerminator terminator;
     private final EtcdWatchDispatcher watches;
     private final RecipeRunner recipes;
+    private final EtcdMetrics metrics;
     private final SecondaryPort server;
     private final @Nullable AutoCompactor compactor;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
@@ -113,6 +115,8 @@ public final class EtcdServer implements AutoCloseable {
                                         .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
                         .toList();
         EtcdAuthenticator authenticator = new EtcdAuthenticator(environment.accessControl());
+        metrics = new EtcdMetrics(keySpace, node.engine().replicas());
+        RpcMetrics calls = new RpcMetrics(environment.meterRegistry(), metrics.newCallObserver());
         server =
                 new SecondaryPort(
                         store.rpc(),
@@ -131,15 +135,18 @@ public final class EtcdServer implements AutoCloseable {
                                 services,
                                 authenticator,
                                 keySpace,
-                                new RpcMetrics(environment.meterRegistry()),
+                                calls,
+                                metrics,
                                 gatewayLimits,
                                 environment.clock()),
+                        calls,
                         STOP_GRACE);
         try {
             members.publish(
                     Objects.requireNonNullElse(options.clientUrl(), defaultUrl(store, options)));
         } catch (IllegalArgumentException e) {
             server.close();
+            metrics.close();
             throw e;
         }
         Retention retention = options.retention();
@@ -233,5 +240,6 @@ public final class EtcdServer implements AutoCloseable {
         terminator.close();
         watches.close();
         server.close();
+        metrics.close();
     }
 }

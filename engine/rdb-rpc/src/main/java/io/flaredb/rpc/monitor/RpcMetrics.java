@@ -22,15 +22,28 @@ import org.jspecify.annotations.Nullable;
  * series. Thread-safe.
  */
 public final class RpcMetrics extends ServerStreamTracer.Factory {
+    /** Receives the same calls for other metrics. It must not block. */
+    public interface CallObserver {
+        default void started(MethodDescriptor<?, ?> method) {}
+
+        default void ended(MethodDescriptor<?, ?> method, Status status, long elapsedNanos) {}
+    }
+
     private record Series(String fullMethodName, Status.Code code) {}
 
     private static final ThreadLocal<Status> ACTUAL_STATUS = new ThreadLocal<>();
 
     private final MeterRegistry registry;
+    private final CallObserver observer;
     private final Map<Series, Timer> unaryCalls = new ConcurrentHashMap<>();
 
     public RpcMetrics(MeterRegistry registry) {
+        this(registry, new CallObserver() {});
+    }
+
+    public RpcMetrics(MeterRegistry registry, CallObserver observer) {
         this.registry = registry;
+        this.observer = observer;
     }
 
     @Override
@@ -41,6 +54,7 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
     /** Starts to time a call that uses another transport. The result receives its status. */
     public Consumer<Status> start(MethodDescriptor<?, ?> method) {
         long startNanos = registry.config().clock().monotonicTime();
+        observer.started(method);
         return status -> record(method, startNanos, status);
     }
 
@@ -68,6 +82,7 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
         @Override
         public void serverCallStarted(ServerCallInfo<?, ?> call) {
             method = call.getMethodDescriptor();
+            observer.started(call.getMethodDescriptor());
         }
 
         @Override
@@ -85,6 +100,8 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
     }
 
     private void record(MethodDescriptor<?, ?> called, long startNanos, Status status) {
+        long elapsedNanos = registry.config().clock().monotonicTime() - startNanos;
+        observer.ended(called, status, elapsedNanos);
         if (called.getType() == MethodDescriptor.MethodType.UNARY) {
             unaryCalls
                     .computeIfAbsent(
@@ -94,9 +111,7 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
                                             .description("Unary gRPC calls")
                                             .tags(tags(called, series.code()))
                                             .register(registry))
-                    .record(
-                            registry.config().clock().monotonicTime() - startNanos,
-                            TimeUnit.NANOSECONDS);
+                    .record(elapsedNanos, TimeUnit.NANOSECONDS);
         } else {
             Counter.builder("flaredb.rpc.streams.closed")
                     .description("gRPC streams that have ended")

@@ -106,6 +106,11 @@ public final class DiskSpaceMonitor {
         return directory.diskBytes();
     }
 
+    /** Returns how much the store can write before it rejects writes that add data. */
+    public long writableBytes() {
+        return Math.max(0, freeBytes() - reserveBytes);
+    }
+
     /** Returns whether there is enough free space to postpone Raft log compaction. */
     public boolean isAmple() {
         return problem() == null && keepsReserveAfter(logHeadroomBytes());

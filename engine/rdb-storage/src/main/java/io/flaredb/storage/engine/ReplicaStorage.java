@@ -213,8 +213,8 @@ public final class ReplicaStorage {
     }
 
     /** See {@link RaftLogStore#observeFsyncs}. */
-    public void observeLogFsyncs(LongConsumer observer) {
-        log.observeFsyncs(observer);
+    public Runnable observeLogFsyncs(LongConsumer observer) {
+        return log.observeFsyncs(observer);
     }
 
     /**

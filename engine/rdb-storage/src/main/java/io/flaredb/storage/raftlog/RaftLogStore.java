@@ -19,6 +19,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -98,7 +99,7 @@ public final class RaftLogStore implements AutoCloseable {
 
     private volatile boolean closed; // written under both locks
     private volatile @Nullable DiskWriteException failure;
-    private volatile LongConsumer fsyncObserver = unused -> {};
+    private final List<LongConsumer> fsyncObservers = new CopyOnWriteArrayList<>();
 
     private volatile long writeStartNanos; // 0 while no write is running
     private volatile long writtenSequence; // written under writeLock
@@ -217,11 +218,13 @@ public final class RaftLogStore implements AutoCloseable {
     }
 
     /**
-     * Reports the duration of every successful fsync in nanoseconds. The observer must not block,
-     * and replaces the previous one.
+     * Reports the duration of every successful fsync in nanoseconds. The observer must not block.
+     *
+     * @return removes the observer
      */
-    public void observeFsyncs(LongConsumer observer) {
-        fsyncObserver = observer;
+    public Runnable observeFsyncs(LongConsumer observer) {
+        fsyncObservers.add(observer);
+        return () -> fsyncObservers.remove(observer);
     }
 
     /**
@@ -330,7 +333,8 @@ public final class RaftLogStore implements AutoCloseable {
             throw fail(e);
         }
         durableSequence = written;
-        fsyncObserver.accept(System.nanoTime() - startNanos);
+        long elapsedNanos = System.nanoTime() - startNanos;
+        fsyncObservers.forEach(observer -> observer.accept(elapsedNanos));
     }
 
     /** Rejects all later writes, even if RocksDB recovers: a failed write may reappear. */

@@ -2,6 +2,7 @@ package io.flaredb.etcd.gateway;
 
 import com.google.common.base.CharMatcher;
 import io.flaredb.etcd.gateway.GatewayConnection.Exchange;
+import io.flaredb.etcd.monitor.EtcdMetrics;
 import io.flaredb.etcd.service.EtcdAuthenticator;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.SecondaryPort;
@@ -54,10 +55,11 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
             EtcdAuthenticator authenticator,
             KeySpaceClient keySpace,
             RpcMetrics metrics,
+            EtcdMetrics etcdMetrics,
             GatewayLimits limits,
             TimeSource clock) {
         this.routes = new GatewayRoutes(services);
-        this.probes = new EtcdProbes(keySpace);
+        this.probes = new EtcdProbes(keySpace, etcdMetrics);
         this.metrics = metrics;
         this.limits = limits;
         this.maxElements = keySpace.limits().fields();
@@ -100,7 +102,13 @@ public final class JsonGateway implements SecondaryPort.HttpProtocol {
         QueryStringDecoder target = new QueryStringDecoder(request.uri());
         String path = target.rawPath();
         ServerMethodDefinition<?, ?> method = routes.find(path);
-        if (EtcdProbes.PATHS.contains(path)) {
+        if (path.equals(EtcdProbes.METRICS)
+                && !authenticator.admitsScrape(transport, metadataOf(request))) {
+            reply(
+                    responder,
+                    HttpReply.text(
+                            401, "the metrics need the certificate or token of a FlareDB user"));
+        } else if (EtcdProbes.PATHS.contains(path)) {
             probe(exchange, target);
         } else if (!GatewayRoutes.isApiPath(path)) {
             reply(responder, new HttpReply(404, HttpResponder.TEXT, "404 page not found\n"));

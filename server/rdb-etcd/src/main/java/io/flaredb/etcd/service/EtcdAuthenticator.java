@@ -82,6 +82,29 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
         }
     }
 
+    /**
+     * Returns whether a caller may read the metrics, and audits a denial. As on the node's HTTP
+     * port, any user of the cluster may. The key space's own users play no part, as in etcd.
+     */
+    public boolean admitsScrape(Attributes transport, Metadata headers) {
+        if (!access.isEnabled()) {
+            return true;
+        }
+        try {
+            var unused =
+                    access.privilegesOf(access.identifyCall(transport, authorizationIn(headers)));
+            return true;
+        } catch (StatusException e) {
+            access.audit()
+                    .denied(
+                            CallerIdentity.ANONYMOUS.from(
+                                    transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)),
+                            "GET /metrics",
+                            e.getStatus());
+            return false;
+        }
+    }
+
     /** The scheme is optional, because etcd's clients send only the token. */
     private static @Nullable String authorizationIn(Metadata headers) {
         for (Metadata.Key<String> header : TOKEN_HEADERS) {

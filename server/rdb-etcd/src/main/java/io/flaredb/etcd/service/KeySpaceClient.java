@@ -64,6 +64,7 @@ public final class KeySpaceClient {
     private final AtomicLong term = new AtomicLong();
 
     private final AtomicLong refreshedRevision = new AtomicLong();
+    private final AtomicLong failedWrites = new AtomicLong();
 
     public KeySpaceClient(StoreNode node, Namespace namespace) {
         this(node, namespace, EtcdRequestLimits.DEFAULT);
@@ -180,11 +181,8 @@ public final class KeySpaceClient {
      */
     public CompletableFuture<KeySpaceResponse> readReplica(
             KeySpaceRequest read, RequestContext context) {
-        RegionPeer replica;
-        try {
-            replica = node.regionOf(namespace.prefix());
-        } catch (RegionException
-                | IllegalStateException ignored) { // the latter before the store joins
+        RegionPeer replica = replica();
+        if (replica == null) {
             return send(read, context);
         }
         RegionContext target =
@@ -198,6 +196,21 @@ public final class KeySpaceClient {
                         response.hasRegionError()
                                 ? send(read, context)
                                 : CompletableFuture.completedFuture(unwrap(response)));
+    }
+
+    /** Returns this store's replica of the key space, or null if it has none that is running. */
+    public @Nullable RegionPeer replica() {
+        try {
+            return node.regionOf(namespace.prefix());
+        } catch (RegionException
+                | IllegalStateException ignored) { // the latter before the store joins
+            return null;
+        }
+    }
+
+    /** Returns the number of writes that found no leader, timed out or were cancelled. */
+    public long failedWrites() {
+        return failedWrites.get();
     }
 
     /** The write has been applied, so a failure must not claim that it had no effect. */
@@ -272,16 +285,25 @@ public final class KeySpaceClient {
                     || context.remainingTime() != null
                     || context.isCancelled()
                     || context.caller().kind() == CallerIdentity.Kind.NODE) {
-                outcome.completeExceptionally(error);
+                giveUp(error);
                 return;
             }
             context = LongRequestContext.of(context);
             state(REFRESH)
                     .thenRun(this::start)
                     .exceptionally(unused -> {
-                        outcome.completeExceptionally(error);
+                        giveUp(error);
                         return null;
                     });
+        }
+
+        private void giveUp(EtcdException error) {
+            Status.Code code = error.getStatus().getCode();
+            if ((method == KvMethod.EXTENSION_WRITE || method == KvMethod.EXTENSION_RENEW)
+                    && (code == Status.Code.UNAVAILABLE || code == Status.Code.CANCELLED)) {
+                failedWrites.incrementAndGet();
+            }
+            outcome.completeExceptionally(error);
         }
     }
 

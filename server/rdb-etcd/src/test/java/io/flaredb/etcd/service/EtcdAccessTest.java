@@ -559,6 +559,11 @@ class EtcdAccessTest {
                                 .POST(BodyPublishers.ofString("{\"key\":\"eA==\"}"));
                 assertThat(client.send(request.build(), BodyHandlers.ofString()).statusCode())
                         .isEqualTo(200);
+                var scrape =
+                        HttpRequest.newBuilder(
+                                URI.create("https://" + port.address() + "/metrics"));
+                assertThat(client.send(scrape.build(), BodyHandlers.ofString()).body())
+                        .contains("etcd_server_has_leader");
             }
         }
     }
@@ -716,6 +721,31 @@ class EtcdAccessTest {
             assertThat(post(anonymous, "kv/put", own, token).statusCode()).isEqualTo(200);
             assertThat(post(anonymous, "kv/range", foreign, "Bearer " + token).statusCode())
                     .isEqualTo(403);
+        }
+    }
+
+    @Test
+    void metricsNeedAUserOfTheCluster() throws Exception {
+        var scrape =
+                HttpRequest.newBuilder(URI.create("https://" + forwarding.address() + "/metrics"));
+        try (HttpClient alice =
+                        HttpClient.newBuilder()
+                                .sslContext(ca.client("alice").load().sslContext())
+                                .build();
+                HttpClient anonymous =
+                        HttpClient.newBuilder()
+                                .sslContext(TlsFiles.load(ca.ca()).sslContext())
+                                .build()) {
+            assertThat(alice.send(scrape.build(), BodyHandlers.ofString()).body())
+                    .contains("etcd_server_has_leader");
+            assertThat(anonymous.send(scrape.build(), BodyHandlers.ofString()).statusCode())
+                    .isEqualTo(401);
+            scrape.setHeader("Authorization", "Bearer wrong");
+            assertThat(anonymous.send(scrape.build(), BodyHandlers.ofString()).statusCode())
+                    .isEqualTo(401);
+            scrape.setHeader("Authorization", "Bearer " + admin.auth().createToken("bob").token());
+            assertThat(anonymous.send(scrape.build(), BodyHandlers.ofString()).statusCode())
+                    .isEqualTo(200);
         }
     }
 

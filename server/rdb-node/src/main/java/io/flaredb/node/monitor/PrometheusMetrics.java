@@ -30,7 +30,6 @@ import java.util.stream.DoubleStream;
 /** The Prometheus registry of a server process, with the JVM's metrics. Thread-safe. */
 final class PrometheusMetrics implements AutoCloseable {
     private static final String PREFIX = "flaredb.";
-    private static final String CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
     private static final int MAX_QUEUED_SCRAPES = 8;
 
     /** The upper bounds of the buckets of every latency histogram. */
@@ -100,7 +99,7 @@ final class PrometheusMetrics implements AutoCloseable {
     CompletableFuture<HttpReply> scrape() {
         try {
             return CompletableFuture.supplyAsync(
-                    () -> new HttpReply(200, CONTENT_TYPE, registry.scrape()), scraper);
+                    () -> HttpReply.metrics(registry.scrape()), scraper);
         } catch (RejectedExecutionException e) {
             return CompletableFuture.completedFuture(
                     HttpReply.text(503, "too many scrapes are in flight; retry later"));

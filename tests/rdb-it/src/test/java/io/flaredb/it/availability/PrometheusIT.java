@@ -14,13 +14,10 @@ import io.flaredb.it.process.Installation;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.PrometheusServer;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
-import java.io.InputStream;
-import java.net.URI;
-import java.net.URLEncoder;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -40,8 +37,6 @@ class PrometheusIT {
     private static final Path MONITORING = Installation.root().resolve("deploy/monitoring");
 
     @TempDir Path directory;
-
-    private final String prometheus = PortAllocator.address();
 
     @BeforeAll
     static void requirePrometheus() {
@@ -80,32 +75,36 @@ class PrometheusIT {
             Files.copy(certificates.ca(), directory.resolve("flaredb-ca.crt"));
             run(cluster, root, "raw", "put", "key", "value");
 
-            try (FlareProcess server = startPrometheus(targets)) {
-                awaitValue("sum(up)", "3", server);
-                awaitValue("sum(flaredb_cluster_regions{health='healthy'})", "1", server);
-                awaitValue("sum(flaredb_raft_leaderless_replicas)", "0", server);
-                assertThat(query("ALERTS{alertname='FlareDbQuorumLost',alertstate='firing'}"))
+            try (PrometheusServer server = startPrometheus(targets)) {
+                server.awaitValue("sum(up)", "3");
+                server.awaitValue("sum(flaredb_cluster_regions{health='healthy'})", "1");
+                server.awaitValue("sum(flaredb_raft_leaderless_replicas)", "0");
+                assertThat(
+                                server.query(
+                                        "ALERTS{alertname='FlareDbQuorumLost',alertstate='firing'}"))
                         .isEmpty();
                 targets.forEach(this::lint);
-                assertDashboardQueriesAreValid();
+                assertDashboardQueriesAreValid(server);
 
                 // The PD's leader survives, so its cluster metrics must disappear.
                 List<JsonElement> leaders =
                         await("a scrape of the PD's leader")
                                 .atMost(FlareProcess.DEADLINE)
                                 .until(
-                                        () -> query("flaredb_raft_leaders{component='pd'} == 1"),
+                                        () ->
+                                                server.query(
+                                                        "flaredb_raft_leaders{component='pd'} == 1"),
                                         samples -> samples.size() == 1);
                 Node survivor =
                         cluster.node(targets.indexOf(label(leaders.getFirst(), "instance")));
                 cluster.nodes().stream().filter(node -> !node.equals(survivor)).forEach(Node::kill);
 
                 String firing = "ALERTS{alertname='FlareDbQuorumLost',alertstate='firing'}";
-                awaitValue("count(" + firing + ")", "2", server);
-                assertThat(query(firing).stream().map(alert -> label(alert, "component")))
+                server.awaitValue("count(" + firing + ")", "2");
+                assertThat(server.query(firing).stream().map(alert -> label(alert, "component")))
                         .containsExactlyInAnyOrder("pd", "store");
-                assertThat(query("flaredb_cluster_regions")).isEmpty();
-                awaitValue("sum(up)", "1", server);
+                assertThat(server.query("flaredb_cluster_regions")).isEmpty();
+                server.awaitValue("sum(up)", "1");
 
                 List<String> events =
                         survivor.stderr()
@@ -113,26 +112,20 @@ class PrometheusIT {
                                 .filter(line -> line.contains("quorum lost"))
                                 .toList();
                 assertThat(events).as(survivor.stderr()).hasSize(2);
-                System.out.println(get("/api/v1/alerts"));
+                System.out.println(server.get("/api/v1/alerts"));
                 events.forEach(System.out::println);
             }
         }
     }
 
-    private FlareProcess startPrometheus(List<String> targets) throws IOException {
+    private PrometheusServer startPrometheus(List<String> targets) throws IOException {
         String config = Files.readString(MONITORING.resolve("prometheus.yml")).replace("15s", "1s");
         for (int i = 0; i < targets.size(); i++) {
             config = config.replace("db%d.example.com:20180".formatted(i + 1), targets.get(i));
         }
         Path file = Files.writeString(directory.resolve("prometheus.yml"), config);
         Files.copy(MONITORING.resolve("alerts.yml"), directory.resolve("alerts.yml"));
-        return FlareProcess.start(
-                List.of(
-                        "prometheus",
-                        "--config.file=" + file,
-                        "--storage.tsdb.path=" + directory.resolve("tsdb"),
-                        "--web.listen-address=" + prometheus),
-                Map.of());
+        return new PrometheusServer(file);
     }
 
     private void lint(String target) {
@@ -148,7 +141,7 @@ class PrometheusIT {
         assertThat(result.exitCode()).as(result.toString()).isZero();
     }
 
-    private void assertDashboardQueriesAreValid() throws IOException {
+    private void assertDashboardQueriesAreValid(PrometheusServer server) throws IOException {
         JsonObject dashboard =
                 JsonParser.parseString(
                                 Files.readString(MONITORING.resolve("grafana-dashboard.json")))
@@ -157,7 +150,7 @@ class PrometheusIT {
             JsonArray targets = panel.getAsJsonObject().getAsJsonArray("targets");
             for (JsonElement target : Objects.requireNonNullElseGet(targets, JsonArray::new)) {
                 var unused =
-                        query(
+                        server.query(
                                 target.getAsJsonObject()
                                         .get("expr")
                                         .getAsString()
@@ -165,40 +158,6 @@ class PrometheusIT {
                                         .replace("$instance", ".*")
                                         .replace("$__rate_interval", "1m"));
             }
-        }
-    }
-
-    private void awaitValue(String expression, String expected, FlareProcess server) {
-        await(expression)
-                .atMost(FlareProcess.DEADLINE)
-                .ignoreExceptionsInstanceOf(IOException.class)
-                .failFast(() -> assertThat(server.isAlive()).as(server.stderr()).isTrue())
-                .untilAsserted(() ->
-                        assertThat(
-                                        query(expression).stream()
-                                                .map(sample ->
-                                                        sample.getAsJsonObject()
-                                                                .getAsJsonArray("value")
-                                                                .get(1)
-                                                                .getAsString()))
-                                .containsExactly(expected));
-    }
-
-    /** Returns the samples of an instant query, and throws if Prometheus rejects it. */
-    private List<JsonElement> query(String expression) throws IOException {
-        return JsonParser.parseString(
-                        get(
-                                "/api/v1/query?query="
-                                        + URLEncoder.encode(expression, StandardCharsets.UTF_8)))
-                .getAsJsonObject()
-                .getAsJsonObject("data")
-                .getAsJsonArray("result")
-                .asList();
-    }
-
-    private String get(String path) throws IOException {
-        try (InputStream body = URI.create("http://" + prometheus + path).toURL().openStream()) {
-            return new String(body.readAllBytes(), StandardCharsets.UTF_8);
         }
     }
 

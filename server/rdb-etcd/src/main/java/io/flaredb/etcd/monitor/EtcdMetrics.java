@@ -1,0 +1,184 @@
+package io.flaredb.etcd.monitor;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.StatusRequest;
+import io.flaredb.etcd.proto.StatusResponse;
+import io.flaredb.etcd.service.KeySpaceClient;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.rpc.http.HttpReply;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.monitor.RpcMetrics;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.grpc.Status;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.FunctionCounter;
+import io.micrometer.core.instrument.Timer;
+import io.micrometer.prometheusmetrics.PrometheusConfig;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The series of etcd's alert rules for one key space, as this node sees it. They have their own
+ * registry, because they lack FlareDB's prefix, and a node may serve several key spaces or collect
+ * no other metrics. Thread-safe.
+ */
+public final class EtcdMetrics implements AutoCloseable {
+    /** Scrapes within this time share a response, so that their rate does not affect their cost. */
+    private static final Duration REUSE = Duration.ofMillis(500);
+
+    private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(1);
+    private static final KeySpaceRequest STATUS =
+            KeySpaceRequest.newBuilder().setStatus(StatusRequest.getDefaultInstance()).build();
+
+    private static final Duration[] FSYNC_BUCKETS =
+            IntStream.range(0, 14)
+                    .mapToObj(i -> Duration.ofMillis(1L << i))
+                    .toArray(Duration[]::new);
+
+    private final PrometheusMeterRegistry registry =
+            new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+    private final KeySpaceClient keySpace;
+    private final ReplicaStorage storage;
+    private final Counter leaderChanges;
+    private final AtomicLong countedTerm = new AtomicLong();
+    private final Runnable stopObservingFsyncs;
+
+    @GuardedBy("this")
+    private @Nullable CompletableFuture<HttpReply> latest;
+
+    @GuardedBy("this")
+    private long latestNanos;
+
+    private @Nullable RaftGroup<?> observedGroup; // confined to the one scrape that is running
+
+    public EtcdMetrics(KeySpaceClient keySpace, ReplicaStorage storage) {
+        this.keySpace = keySpace;
+        this.storage = storage;
+        leaderChanges =
+                Counter.builder("etcd.server.leader.changes.seen")
+                        .description("New leader terms that this node has seen")
+                        .register(registry);
+        FunctionCounter.builder(
+                        "etcd.server.proposals.failed", keySpace, KeySpaceClient::failedWrites)
+                .description("Writes that found no leader, timed out or were cancelled")
+                .register(registry);
+        Timer fsyncs =
+                Timer.builder("etcd.disk.wal.fsync.duration")
+                        .description("Fsyncs of this node's Raft log")
+                        .serviceLevelObjectives(FSYNC_BUCKETS)
+                        .register(registry);
+        stopObservingFsyncs =
+                storage.observeLogFsyncs(nanos -> fsyncs.record(nanos, TimeUnit.NANOSECONDS));
+    }
+
+    /** Returns an observer for the calls of the key space's port. */
+    public RpcMetrics.CallObserver newCallObserver() {
+        return new EtcdCallMetrics(registry);
+    }
+
+    /** Collects the metrics. It waits for a leader or the replica for at most a second. */
+    public synchronized CompletableFuture<HttpReply> scrape() {
+        long nowNanos = keySpace.scheduler().nanoTime();
+        if (latest == null || (latest.isDone() && nowNanos - latestNanos >= REUSE.toNanos())) {
+            latestNanos = nowNanos;
+            latest =
+                    CompletableFuture.supplyAsync(
+                            this::collect, keySpace.scheduler().virtualThreads("etcd-metrics"));
+        }
+        return latest.copy();
+    }
+
+    private HttpReply collect() {
+        Sample sample = sample();
+        RegionPeer replica = keySpace.replica();
+        boolean hasLeader;
+        if (replica == null) {
+            hasLeader = sample.hasResponded();
+            if (hasLeader) {
+                countLeader(keySpace.header(0).getRaftTerm());
+            }
+        } else {
+            hasLeader = replica.state().leader() != null;
+            observeLeaders(replica);
+        }
+        // A value that is unknown is omitted, because a NaN would disable the rules for hours.
+        try (MetricGroup gauges = new MetricGroup(registry)) {
+            gauges.flag("etcd.server.has.leader", "1 if this node knows a leader", () -> hasLeader);
+            gauges.flag(
+                    "etcd.server.is.leader",
+                    "1 if this node is the leader",
+                    () -> replica != null && replica.isLeader());
+            StatusResponse status = sample.status();
+            if (status != null) {
+                gauges.gauge(
+                        "etcd.mvcc.db.total.size.in.bytes",
+                        "Estimated size of the key space",
+                        status::getDbSize);
+            }
+            if (status != null && replica != null) {
+                gauges.gauge(
+                        "etcd.server.quota.backend.bytes",
+                        "Size of the key space at which this node's disk would reject writes",
+                        () -> (double) (status.getDbSize() + storage.diskSpace().writableBytes()));
+            }
+            return HttpReply.metrics(registry.scrape());
+        }
+    }
+
+    /**
+     * The result of a status request to this node's replica, or else to the leader.
+     *
+     * @param hasResponded also true if it was rejected because of overload or an import
+     */
+    private record Sample(boolean hasResponded, @Nullable StatusResponse status) {}
+
+    private Sample sample() {
+        CompletableFuture<Sample> sample =
+                keySpace.readReplica(STATUS, KeySpaceClient.asNode(STATUS_TIMEOUT))
+                        .thenApply(response -> new Sample(true, response.getStatus()))
+                        .exceptionally(error -> new Sample(isRejection(error), null));
+        return keySpace.scheduler()
+                .completeOnTimeout(sample, new Sample(false, null), STATUS_TIMEOUT)
+                .join();
+    }
+
+    private static boolean isRejection(Throwable error) {
+        return EtcdError.TOO_MANY_REQUESTS.isCauseOf(error)
+                || MvccReader.IMPORTING.equals(Status.fromThrowable(error).getDescription());
+    }
+
+    /** A listener also sees the leaders between two scrapes. */
+    private void observeLeaders(RegionPeer replica) {
+        RaftGroup<?> group = replica.<@Nullable RaftGroup<?>>query(running -> running, null);
+        if (group != null && !group.equals(observedGroup)) {
+            observedGroup = group;
+            group.addListener(state -> {
+                if (state.leader() != null
+                        && replica.range().contains(keySpace.namespace().prefix())) {
+                    countLeader(state.term());
+                }
+            });
+        }
+    }
+
+    private void countLeader(long term) {
+        if (countedTerm.getAndSet(term) != term) {
+            leaderChanges.increment();
+        }
+    }
+
+    @Override
+    public void close() {
+        stopObservingFsyncs.run();
+        registry.close();
+    }
+}
