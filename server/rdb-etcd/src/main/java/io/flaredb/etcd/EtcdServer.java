@@ -31,7 +31,6 @@ import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.SecondaryPort;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.decoding.DecodingLimits;
 import io.flaredb.rpc.monitor.RpcMetrics;
@@ -65,6 +64,7 @@ public final class EtcdServer implements AutoCloseable {
     private final EtcdWatchDispatcher watches;
     private final RecipeRunner recipes;
     private final EtcdMetrics metrics;
+    private final EtcdAuthService auth;
     private final SecondaryPort server;
     private final @Nullable AutoCompactor compactor;
     private final CompletableFuture<Boolean> isolated = new CompletableFuture<>();
@@ -78,7 +78,7 @@ public final class EtcdServer implements AutoCloseable {
         TlsFiles tls = options.tls();
         node = store.node();
         namespace = namespaceOf(name);
-        keySpace = new KeySpaceClient(node, namespace, options.limits());
+        keySpace = new KeySpaceClient(node, namespace, options.limits(), tls != null);
         CallBinder binder =
                 new CallBinder(
                         store.rpc().loops()::current, store.responseBudget(), options.limits());
@@ -94,18 +94,14 @@ public final class EtcdServer implements AutoCloseable {
         var snapshots =
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), environment.accessControl().audit());
+        auth = new EtcdAuthService(keySpace, binder);
         List<BindableService> services =
                 Stream.of(
                                 kv,
                                 members,
                                 terminator.guard(
                                         new EtcdMaintenanceService(keySpace, binder, snapshots)),
-                                new EtcdAuthService(
-                                        tls == null
-                                                ? environment.accessControl()
-                                                : AccessControl.DISABLED,
-                                        keySpace,
-                                        binder),
+                                auth,
                                 terminator.guard(leases),
                                 new EtcdLockService(recipes),
                                 terminator.guard(new EtcdElectionService(recipes)),
@@ -114,7 +110,7 @@ public final class EtcdServer implements AutoCloseable {
                                 store.admission()
                                         .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
                         .toList();
-        EtcdAuthenticator authenticator = new EtcdAuthenticator(environment.accessControl());
+        EtcdAuthenticator authenticator = new EtcdAuthenticator(keySpace);
         metrics = new EtcdMetrics(keySpace, node.engine().replicas());
         RpcMetrics calls = new RpcMetrics(environment.meterRegistry(), metrics.newCallObserver());
         server =
@@ -187,6 +183,7 @@ public final class EtcdServer implements AutoCloseable {
                 .completeOnTimeout(started.isolated.copy(), false, SPLIT_TIMEOUT)
                 .join();
         started.keySpace.currentHeader().join(); // a node without a replica has no other source
+        started.auth.start();
         started.server.becomeReady();
         return started;
     }
@@ -236,6 +233,7 @@ public final class EtcdServer implements AutoCloseable {
             compactor.close();
         }
         server.stopAccepting();
+        auth.close();
         recipes.close();
         terminator.close();
         watches.close();

@@ -8,8 +8,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * The settings of one etcd port.
  *
- * @param tls the port's own certificate, and the CAs whose certificates have full access to the key
- *     space; null for the node's TLS and users
+ * @param tls the port's own certificate, and the CAs whose certificates may use the key space; null
+ *     for the node's TLS and users
  * @param clientUrl the URL in the member list; null to derive it from the port's address
  * @param retention the history that automatic compaction keeps; null turns it off
  */

@@ -510,6 +510,10 @@ public final class StoreNode implements AutoCloseable {
         return engine;
     }
 
+    public ServerEnvironment environment() {
+        return options.environment();
+    }
+
     /** Returns the regions of which this store will host a replica once it has started. */
     public List<Region> storedRegions() {
         return engine.regions().entrySet().stream()

@@ -135,7 +135,7 @@ class ArchitectureTest {
     @CsvSource({
         "org.rocksdb..,       'io.flaredb.storage..'",
         "io.flaredb.shaded.., 'io.flaredb.raft..'",
-        "org.bouncycastle..,  'io.flaredb.cert..'",
+        "org.bouncycastle..,  'io.flaredb.cert.. io.flaredb.etcd.auth..'",
         "software.amazon..,   'io.flaredb.s3..'",
         "picocli..,           'io.flaredb.cli..'",
         "ch.qos.logback..,    'io.flaredb.cli..'",

@@ -152,8 +152,7 @@ public final class AccessControl {
         if (!enabled) {
             return CallerIdentity.ANONYMOUS;
         }
-        boolean ignoresToken = certificate != null && certificate.identity().isNamespaceOwner();
-        if (authorization != null && !ignoresToken) {
+        if (authorization != null) {
             return identifyToken(authorization);
         }
         if (certificate == null) {

@@ -182,7 +182,10 @@ public final class AuditLog {
                 if (caller.forwarded()) {
                     yield "forwarded";
                 }
-                yield caller.tokenId().isEmpty() ? "certificate" : "token";
+                yield caller.tokenId().isEmpty()
+                                || caller.tokenId().startsWith(CallerIdentity.COMMON_NAME)
+                        ? "certificate"
+                        : "token";
             }
         };
     }

@@ -23,6 +23,9 @@ public record CallerIdentity(
     /** The built-in user, who has every permission and needs no policy. */
     public static final String ROOT = "root";
 
+    /** Precedes the name in the {@code tokenId} of a certificate that an extension authorizes. */
+    public static final String COMMON_NAME = "CN=";
+
     /** A remote client that has not authenticated. Without TLS, this is every remote caller. */
     public static final CallerIdentity ANONYMOUS =
             new CallerIdentity(Kind.ANONYMOUS, "anonymous", "", false, null);
@@ -64,7 +67,10 @@ public record CallerIdentity(
         return new CallerIdentity(Kind.USER, name, "", false, null);
     }
 
-    /** Returns the built-in user that has full access to one namespace, and to nothing else. */
+    /**
+     * Returns the built-in user for the callers that an extension authorizes itself. It has full
+     * access to one namespace, and to nothing else.
+     */
     public static CallerIdentity ownerOf(Namespace namespace) {
         return user(OWNER_PREFIX + namespace.type() + '/' + namespace.name());
     }
@@ -87,6 +93,11 @@ public record CallerIdentity(
     /** Returns this identity with the remote address of its connection. */
     public CallerIdentity from(@Nullable SocketAddress remote) {
         return new CallerIdentity(kind, name, tokenId, forwarded, remote);
+    }
+
+    /** Returns this identity with the ID of a credential that an extension verifies itself. */
+    public CallerIdentity withTokenId(String id) {
+        return new CallerIdentity(kind, name, id, forwarded, address);
     }
 
     /** Describes the caller for an error message. */

@@ -19,6 +19,7 @@ public final class PeerCertificate {
 
     private final AccessControl access;
     private final CallerIdentity identity;
+    private final String commonName;
     private final long expiryMs;
     private final boolean wasValidAtHandshake;
 
@@ -30,6 +31,7 @@ public final class PeerCertificate {
             X509Certificate certificate, AccessControl access, CallerIdentity identity) {
         this.access = access;
         this.identity = identity;
+        this.commonName = CertificateNames.commonName(certificate);
         this.expiryMs = certificate.getNotAfter().toInstant().toEpochMilli();
         this.wasValidAtHandshake = access.currentTimeMillis() <= expiryMs;
     }
@@ -64,6 +66,12 @@ public final class PeerCertificate {
                                 .build();
             }
         };
+    }
+
+    /** Returns the common name of a connection's client certificate, or an empty string. */
+    public static String commonNameOf(Attributes transport) {
+        PeerCertificate peer = transport.get(ATTRIBUTE);
+        return peer == null ? "" : peer.commonName;
     }
 
     /** Returns whether the client of a session has presented a node certificate. */

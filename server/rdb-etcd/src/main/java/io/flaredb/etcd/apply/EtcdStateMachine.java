@@ -3,6 +3,7 @@ package io.flaredb.etcd.apply;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -112,6 +113,15 @@ public final class EtcdStateMachine implements StateMachineExtension {
             KeySpaceUpdate update =
                     new KeySpaceUpdate(batch, command.namespace(), limits, allowance);
             try {
+                if (ReplicaChecks.isOutdated(request, update.state())) {
+                    return retain(ReplicaChecks.outdated(update.state()));
+                }
+                if (request.getAuthorization().getForbiddenCount() > 0) {
+                    for (long lease : ReplicaChecks.leasesOf(request)) {
+                        ReplicaChecks.checkLease(
+                                update.reader(), lease, request.getAuthorization());
+                    }
+                }
                 if (command.kind() == Command.Extension.Kind.WRITE) {
                     SpaceAlarms.checkInactive(update.state());
                 }
@@ -150,6 +160,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                         response.setRenewedLeases(leases.renew(request.getLeaseRenewal()));
                 case ALARM ->
                         response.setAlarm(SpaceAlarms.change(update.state(), request.getAlarm()));
+                case POLICY_CHANGE -> new PolicyExecutor(update).execute(request.getPolicyChange());
                 case DUE_WORK -> doDueWork(request.getDueWork(), leases, update);
                 default ->
                         throw new IllegalArgumentException(

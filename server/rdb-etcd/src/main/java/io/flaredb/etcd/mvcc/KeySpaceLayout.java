@@ -9,6 +9,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeyChangeOrBuilder;
 import io.flaredb.etcd.proto.PendingWrite;
@@ -27,6 +28,7 @@ import java.nio.charset.StandardCharsets;
  * 'o' [user]                       Int64Value: the number of the user's leases
  * 'p'                              PendingWrite
  * 's'                              KeySpaceState
+ * 'u'                              AuthPolicy: the users and roles
  * 'v' [revision i64][ordinal i32]  a large value
  * </pre>
  */
@@ -41,6 +43,7 @@ public record KeySpaceLayout(Namespace namespace) {
     private static final byte OWNER = 'o';
     private static final byte PENDING_WRITE = 'p';
     private static final byte STATE = 's';
+    private static final byte POLICY = 'u';
     private static final byte VALUE = 'v';
 
     private static final int MAX_INLINE_VALUE_BYTES = 4_096;
@@ -89,6 +92,10 @@ public record KeySpaceLayout(Namespace namespace) {
 
     public Bytes state() {
         return finish(start(STATE, 0));
+    }
+
+    public Bytes policy() {
+        return finish(start(POLICY, 0));
     }
 
     public Bytes pendingWrite() {
@@ -187,6 +194,10 @@ public record KeySpaceLayout(Namespace namespace) {
                                             && MvccReader.parse(PendingWrite.parser(), content)
                                                             .getOrdinal()
                                                     >= 0;
+                            case POLICY ->
+                                    restBytes == 0
+                                            && MvccReader.parse(AuthPolicy.parser(), content)
+                                                    .isInitialized();
                             case VALUE -> restBytes == Long.BYTES + Integer.BYTES;
                             default -> isLease(stored) || isState(stored);
                         };

@@ -8,6 +8,7 @@ import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
@@ -409,6 +410,13 @@ public final class MvccReader {
     /** Returns whether a lease has ended, and remains only until its keys are deleted. */
     public static boolean hasEnded(LeaseRecord lease) {
         return lease.deadline().regionTimeMillis() == 0;
+    }
+
+    public AuthPolicy policy() {
+        byte[] stored = storage.get(layout.policy());
+        return stored == null
+                ? AuthPolicy.getDefaultInstance()
+                : parse(AuthPolicy.parser(), stored);
     }
 
     /** Returns the number of a user's leases. */

@@ -2,6 +2,7 @@ package io.flaredb.etcd.mvcc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Int64Value;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeyValue;
@@ -161,6 +162,10 @@ public final class MvccWriter {
 
     public void putLease(long id, LeaseRecord lease) {
         batch.put(layout.lease(id), lease.encode().unsafeArray());
+    }
+
+    public void putPolicy(AuthPolicy policy) {
+        batch.put(layout.policy(), policy.toByteArray());
     }
 
     public void putLeaseCount(String owner, long count) {

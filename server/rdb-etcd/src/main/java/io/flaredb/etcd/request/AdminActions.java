@@ -1,10 +1,12 @@
 package io.flaredb.etcd.request;
 
+import com.google.protobuf.TextFormat;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.server.extension.ExtensionCall;
@@ -41,7 +43,20 @@ final class AdminActions {
                                         .formatted(step.getStepCase(), step.getRevision()))
                         : null;
             }
+            case POLICY_CHANGE -> entry(call, "EtcdAuth", describe(request.getPolicyChange()));
             default -> null;
+        };
+    }
+
+    /** Omits the password hashes and the token key. */
+    private static String describe(PolicyChange change) {
+        return switch (change.getChangeCase()) {
+            case ENABLE_WITH_TOKEN_KEY -> "enable: true";
+            case USER_ADD -> "user_add { name: \"%s\" }".formatted(change.getUserAdd().getName());
+            case CHANGE_PASSWORD ->
+                    "change_password { name: \"%s\" }"
+                            .formatted(change.getChangePassword().getName());
+            default -> TextFormat.printer().shortDebugString(change);
         };
     }
 

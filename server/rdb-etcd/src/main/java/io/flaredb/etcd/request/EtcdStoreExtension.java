@@ -71,7 +71,8 @@ public final class EtcdStoreExtension implements StoreExtension {
     @Override
     public ExtensionOperation prepare(StorageEngine engine, ExtensionCall call) {
         KeySpaceRequest request = decode(call.payload());
-        KeySpaceReads reads = new KeySpaceReads(engine, call, LargeRequestMemory.OF_PROCESS);
+        KeySpaceReads reads =
+                new KeySpaceReads(engine, call, request, LargeRequestMemory.OF_PROCESS);
         EntryReads entries = new EntryReads(reads, counts, engine.extensions());
         return switch (request.getRequestCase()) {
             case RANGE -> {
@@ -125,6 +126,9 @@ public final class EtcdStoreExtension implements StoreExtension {
             case SNAPSHOT_STEP -> snapshots.prepare(engine, call, request.getSnapshotStep());
             case LEASE_PAGE -> reads.leasePage(request.getLeasePage());
             case LEASE_LEASES -> reads.leases();
+            case POLICY_CHANGE ->
+                    update(Permissions.ADMIN, request, call, Kind.DELETE, false, call.payload());
+            case READ_POLICY -> reads.policy();
             case STATE -> reads.state();
             case STATUS -> new MaintenanceReads(engine, reads).status();
             case HASH -> new MaintenanceReads(engine, reads).hash(request.getHash());
@@ -200,8 +204,10 @@ public final class EtcdStoreExtension implements StoreExtension {
             Kind kind,
             boolean needsStamp,
             ByteString payload) {
-        if (!request.getIsExpensive()) { // the flag must not make a checked write too large
-            EtcdValidator.checkWriteSize(payload.size());
+        if (!request
+                .getIsExpensive()) { // the node's fields must not make a checked write too large
+            EtcdValidator.checkWriteSize(
+                    request.toBuilder().clearAuthorization().build().getSerializedSize());
         }
         String denial = leaseDenialOf(request);
         Consumer<String> audit = call.auditDenial(); // the call would retain the request
@@ -218,6 +224,9 @@ public final class EtcdStoreExtension implements StoreExtension {
 
     /** Returns the reason for which the state machine may deny a request, or null if it cannot. */
     private static @Nullable String leaseDenialOf(KeySpaceRequest request) {
+        if (request.getAuthorization().getForbiddenCount() > 0) {
+            return "may not write all keys of a lease";
+        }
         return switch (request.getRequestCase()) {
             case LEASE_REVOKE ->
                     "does not own the lease " + Long.toHexString(request.getLeaseRevoke().getID());

@@ -3,6 +3,7 @@ package io.flaredb.etcd.request;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
@@ -77,12 +78,17 @@ final class KeySpaceReads {
 
     private final StorageEngine engine;
     private final ExtensionCall call;
+    private final KeySpaceRequest request;
     private final KeySpaceLayout layout;
     private final LargeRequestMemory memory;
 
-    KeySpaceReads(StorageEngine engine, ExtensionCall call, LargeRequestMemory memory) {
+    KeySpaceReads(
+            StorageEngine engine,
+            ExtensionCall call,
+            KeySpaceRequest request,
+            LargeRequestMemory memory) {
+        this.request = request;
         this.memory = memory;
-
         this.engine = engine;
         this.call = call;
         this.layout = new KeySpaceLayout(call.namespace());
@@ -92,6 +98,13 @@ final class KeySpaceReads {
         return pointRead(
                 Permissions.NONE,
                 (unused, state, unused2, unused3) -> KeySpaceResponse.newBuilder().setState(state));
+    }
+
+    ExtensionOperation policy() {
+        return snapshotRead(
+                Permissions.ADMIN,
+                (reader, unused, unused2, unused3) ->
+                        KeySpaceResponse.newBuilder().setPolicy(reader.policy()));
     }
 
     static void checkNoPendingWrite(KeySpaceState state) {
@@ -224,6 +237,7 @@ final class KeySpaceReads {
             call.auditDenial().accept("does not own the lease %x".formatted(id));
             throw EtcdError.PERMISSION_DENIED.exception();
         }
+        ReplicaChecks.checkLease(reader, id, request.getAuthorization());
         reader.scanAttachedKeys(
                 id,
                 ByteString.EMPTY,
@@ -241,6 +255,7 @@ final class KeySpaceReads {
                     List<Listed> leases = new ArrayList<>();
                     reader.forEachLease((lease, id) -> {
                         if (isAccessible(lease)) {
+                            ReplicaChecks.checkLease(reader, id, request.getAuthorization());
                             responseBytes.accept(LISTED_LEASE_BYTES);
                             leases.add(new Listed(id, lease.deadline().regionTimeMillis()));
                         }
@@ -349,6 +364,13 @@ final class KeySpaceReads {
         checkVersionBase(engine, region, versionBase);
         try (var reservation = memory.newReservation()) {
             MvccReader.checkNotImporting(state);
+            if (ReplicaChecks.isOutdated(request, state)) {
+                return ReplicaChecks.outdated(state).toByteString();
+            }
+            if (state.getAuthEnabled() && !call.isAdmin()) { // the console has no etcd port
+                call.auditDenial().accept("is not a user of the key space");
+                throw EtcdError.PERMISSION_DENIED.exception();
+            }
             if (PendingRevision.isUndecided(state)
                     && Long.compareUnsigned(versionBase, state.getVersionBase()) > 0) {
                 throw RegionErrors.serverIsBusy(); // after a restore, the revision has yet to jump
@@ -367,6 +389,9 @@ final class KeySpaceReads {
                             size.andThen(unused -> reserve(reservation, size.usedBytes())));
             if (response.getRevision() == 0) {
                 response.setRevision(state.getRevision());
+            }
+            if (response.hasState() || response.hasHistory() || response.hasPolicy()) {
+                response.setPolicyVersion(ReplicaChecks.versionOf(state));
             }
             return response.build().toByteString();
         } catch (EtcdException e) {

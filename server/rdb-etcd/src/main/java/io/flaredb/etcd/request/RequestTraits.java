@@ -69,8 +69,8 @@ public final class RequestTraits {
             case STATUS, HASH -> KvMethod.EXTENSION_SCAN;
             case ALARM ->
                     changesAlarm(request) ? KvMethod.EXTENSION_WRITE : KvMethod.EXTENSION_SCAN;
-            case IMPORT_STEP, AUTO_COMPACTION -> KvMethod.EXTENSION_WRITE;
-            case IMPORT_READ, SNAPSHOT_STEP -> KvMethod.EXTENSION_SCAN;
+            case IMPORT_STEP, AUTO_COMPACTION, POLICY_CHANGE -> KvMethod.EXTENSION_WRITE;
+            case IMPORT_READ, SNAPSHOT_STEP, READ_POLICY -> KvMethod.EXTENSION_SCAN;
         };
     }
 
@@ -93,6 +93,7 @@ public final class RequestTraits {
             case HASH -> "EtcdHashKV";
             case IMPORT_STEP, IMPORT_READ -> "EtcdImport";
             case SNAPSHOT_STEP -> "EtcdSnapshot";
+            case POLICY_CHANGE, READ_POLICY -> "EtcdAuth";
             case DUE_WORK, REQUEST_NOT_SET -> "";
         };
     }
@@ -133,6 +134,23 @@ public final class RequestTraits {
 
     private static Stream<RequestOp> branches(TxnRequest txn) {
         return Stream.concat(txn.getSuccessList().stream(), txn.getFailureList().stream());
+    }
+
+    /** Returns the permissions that etcd's rules demand of a user of the key space. */
+    public static Permissions etcdPermissionsOf(KeySpaceRequest request) {
+        return switch (request.getRequestCase()) {
+            case RANGE, PUT, DELETE_RANGE, TXN, ENTRY_PAGE, KEY_PAGE -> permissionsOf(request);
+            case LEASE_GRANT,
+                    LEASE_REVOKE,
+                    LEASE_RENEWAL,
+                    LEASE_TIME_TO_LIVE,
+                    LEASE_LEASES,
+                    STATE,
+                    STATUS ->
+                    Permissions.NONE;
+            case ALARM -> changesAlarm(request) ? Permissions.ADMIN : Permissions.NONE;
+            default -> Permissions.ADMIN;
+        };
     }
 
     /**

@@ -2,6 +2,7 @@ package io.flaredb.etcd.request;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -98,6 +99,7 @@ final class SnapshotViews {
             views.put(id, new View(data, state, new AtomicLong(region.scheduler().nanoTime())));
             closeWhenIdle(id, region.scheduler());
             response.setRevision(state.getRevision())
+                    .setPolicyVersion(ReplicaChecks.versionOf(state))
                     .getSnapshotPageBuilder()
                     .getNextBuilder()
                     .setViewId(id)

@@ -1,108 +1,361 @@
 package io.flaredb.etcd.service;
 
-import static java.util.Map.entry;
-
+import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
+import io.flaredb.etcd.auth.KeySpaceUser;
+import io.flaredb.etcd.auth.Passwords;
+import io.flaredb.etcd.auth.Policy;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.AuthChangeResponse;
+import io.flaredb.etcd.proto.AuthEnableRequest;
 import io.flaredb.etcd.proto.AuthGrpc;
+import io.flaredb.etcd.proto.AuthRoleGetRequest;
+import io.flaredb.etcd.proto.AuthRoleGetResponse;
+import io.flaredb.etcd.proto.AuthRoleListRequest;
+import io.flaredb.etcd.proto.AuthRoleListResponse;
 import io.flaredb.etcd.proto.AuthStatusRequest;
 import io.flaredb.etcd.proto.AuthStatusResponse;
+import io.flaredb.etcd.proto.AuthUserAddRequest;
+import io.flaredb.etcd.proto.AuthUserChangePasswordRequest;
+import io.flaredb.etcd.proto.AuthUserGetRequest;
+import io.flaredb.etcd.proto.AuthUserGetResponse;
+import io.flaredb.etcd.proto.AuthUserListRequest;
+import io.flaredb.etcd.proto.AuthUserListResponse;
 import io.flaredb.etcd.proto.AuthenticateRequest;
 import io.flaredb.etcd.proto.AuthenticateResponse;
-import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.Permission;
+import io.flaredb.etcd.proto.PolicyChange;
+import io.flaredb.etcd.proto.ResponseHeader;
+import io.flaredb.etcd.proto.Role;
+import io.flaredb.etcd.proto.User;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
+import io.grpc.ServerCallHandler;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.StatusException;
-import java.util.Map;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Predicate;
 
-/** Serves etcd's {@code Auth} service with FlareDB's users. Thread-safe. */
-public final class EtcdAuthService implements BindableService {
-    private final AccessControl access;
+/** Serves etcd's {@code Auth} service. Thread-safe. */
+public final class EtcdAuthService implements BindableService, AutoCloseable {
+    /**
+     * A port that is not open must verify a token before it reads the request, so it cannot wait
+     * for the policy. It polls for a new token key instead.
+     */
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
+
+    private static final Duration KEY_PROPAGATION_TIME =
+            POLL_INTERVAL.plus(KeySpaceClient.REFRESH_TIMEOUT);
+    private static final Status NO_PASSWORD =
+            Status.UNKNOWN.withDescription(
+                    "auth: authentication failed, password was given for no password user");
+    private static final Permission ALL_KEYS =
+            Permission.newBuilder()
+                    .setPermType(Permission.Type.READWRITE)
+                    .setRangeEnd(KeySpaceLayout.ZERO_BYTE)
+                    .build();
+
     private final KeySpaceClient keySpace;
+    private final KeySpaceAccess access;
     private final CallBinder binder;
+    private final Passwords passwords;
+    private volatile boolean closed;
 
-    public EtcdAuthService(AccessControl access, KeySpaceClient keySpace, CallBinder binder) {
-        this.access = access;
+    public EtcdAuthService(KeySpaceClient keySpace, CallBinder binder) {
         this.keySpace = keySpace;
+        this.access = keySpace.access();
         this.binder = binder;
+        this.passwords = new Passwords(keySpace.scheduler().virtualThreads("etcd-login"));
+    }
+
+    /** Keeps the token key current until this service is closed. */
+    public void start() {
+        if (!closed && !access.isOpen()) {
+            keySpace.scheduler().delayedExecutor(POLL_INTERVAL).execute(this::start);
+            var unused = keySpace.currentHeader();
+        }
+    }
+
+    @Override
+    public void close() {
+        closed = true;
     }
 
     @Override
     public ServerServiceDefinition bindService() {
-        String withTls = "authentication is enabled exactly if 'flaredb node' runs with --tls-cert";
-        return UnofferedMethods.addTo(
-                ServerServiceDefinition.builder(AuthGrpc.getServiceDescriptor())
-                        .addMethod(
-                                AuthGrpc.getAuthenticateMethod(), binder.unary(this::authenticate))
-                        .addMethod(AuthGrpc.getAuthStatusMethod(), binder.unary(this::status)),
-                Map.ofEntries(
-                        entry(AuthGrpc.getAuthEnableMethod(), withTls),
-                        entry(AuthGrpc.getAuthDisableMethod(), withTls),
-                        entry(AuthGrpc.getUserAddMethod(), "use 'flaredb user create'"),
-                        entry(AuthGrpc.getUserGetMethod(), "use 'flaredb user show'"),
-                        entry(AuthGrpc.getUserListMethod(), "use 'flaredb user list'"),
-                        entry(AuthGrpc.getUserDeleteMethod(), "use 'flaredb user delete'"),
-                        entry(
-                                AuthGrpc.getUserChangePasswordMethod(),
-                                "use 'flaredb user token create'"),
-                        entry(AuthGrpc.getUserGrantRoleMethod(), "use 'flaredb user grant-role'"),
-                        entry(AuthGrpc.getUserRevokeRoleMethod(), "use 'flaredb user revoke-role'"),
-                        entry(AuthGrpc.getRoleAddMethod(), "use 'flaredb role create'"),
-                        entry(AuthGrpc.getRoleGetMethod(), "use 'flaredb role show'"),
-                        entry(AuthGrpc.getRoleListMethod(), "use 'flaredb role list'"),
-                        entry(AuthGrpc.getRoleDeleteMethod(), "use 'flaredb role delete'"),
-                        entry(AuthGrpc.getRoleGrantPermissionMethod(), "use 'flaredb role grant'"),
-                        entry(
-                                AuthGrpc.getRoleRevokePermissionMethod(),
-                                "use 'flaredb role revoke'")));
+        return ServerServiceDefinition.builder(AuthGrpc.getServiceDescriptor())
+                .addMethod(AuthGrpc.getAuthenticateMethod(), binder.unary(this::authenticate))
+                .addMethod(AuthGrpc.getAuthStatusMethod(), binder.unary(this::status))
+                .addMethod(AuthGrpc.getUserGetMethod(), binder.unary(this::getUser))
+                .addMethod(AuthGrpc.getUserListMethod(), binder.unary(this::listUsers))
+                .addMethod(AuthGrpc.getRoleGetMethod(), binder.unary(this::getRole))
+                .addMethod(AuthGrpc.getRoleListMethod(), binder.unary(this::listRoles))
+                .addMethod(AuthGrpc.getAuthEnableMethod(), binder.unary(this::enable))
+                .addMethod(
+                        AuthGrpc.getAuthDisableMethod(),
+                        changing((change, unused) -> change.setDisable(true)))
+                .addMethod(AuthGrpc.getUserAddMethod(), binder.unary(this::addUser))
+                .addMethod(
+                        AuthGrpc.getUserChangePasswordMethod(), binder.unary(this::changePassword))
+                .addMethod(
+                        AuthGrpc.getUserDeleteMethod(),
+                        changing(PolicyChange.Builder::setUserDelete))
+                .addMethod(
+                        AuthGrpc.getUserGrantRoleMethod(),
+                        changing(PolicyChange.Builder::setGrantRole))
+                .addMethod(
+                        AuthGrpc.getUserRevokeRoleMethod(),
+                        changing(PolicyChange.Builder::setRevokeRole))
+                .addMethod(AuthGrpc.getRoleAddMethod(), changing(PolicyChange.Builder::setRoleAdd))
+                .addMethod(
+                        AuthGrpc.getRoleDeleteMethod(),
+                        changing(PolicyChange.Builder::setRoleDelete))
+                .addMethod(
+                        AuthGrpc.getRoleGrantPermissionMethod(),
+                        changing(PolicyChange.Builder::setGrantPermission))
+                .addMethod(
+                        AuthGrpc.getRoleRevokePermissionMethod(),
+                        changing(PolicyChange.Builder::setRevokePermission))
+                .build();
     }
 
-    /**
-     * The password is a FlareDB token, and is also the token that is returned. Every node therefore
-     * accepts it until it expires or is revoked, and no node keeps a session.
-     */
+    /** Needs no quorum. A token from an outdated policy is invalid wherever that is known. */
     private CompletableFuture<AuthenticateResponse> authenticate(
             AuthenticateRequest request, RequestContext context) {
-        if (!access.isEnabled()) {
+        return keySpace.currentHeader()
+                .thenCompose(header ->
+                        logIn(request, context)
+                                .thenApply(token ->
+                                        AuthenticateResponse.newBuilder()
+                                                .setHeader(header)
+                                                .setToken(token)
+                                                .build()));
+    }
+
+    private CompletableFuture<String> logIn(AuthenticateRequest request, RequestContext context) {
+        Policy policy = access.policy();
+        if (!access.isOpen() && isClusterToken(request, policy)) {
+            return CompletableFuture.completedFuture(request.getPassword().strip());
+        }
+        if (access.isOpen() && !policy.isEnabled()) {
             throw EtcdError.AUTH_NOT_ENABLED.exception();
         }
-        String token = request.getPassword().strip();
-        try {
-            CallerIdentity owner = access.authenticate(null, "Bearer " + token);
-            if (!owner.userName().equals(request.getName())) {
-                // The name is not logged, because a user may have swapped it with the token.
-                throw Status.UNAUTHENTICATED
-                        .withDescription(
-                                "the token belongs to %s, but the request has another name"
-                                        .formatted(owner))
-                        .asException();
-            }
-        } catch (StatusException e) {
-            access.audit().denied(context.caller(), "EtcdAuthenticate", e.getStatus());
-            throw e.getStatus().getCode() == Status.Code.UNAVAILABLE
-                    ? new EtcdException(e.getStatus())
-                    : EtcdError.AUTH_FAILED.exception();
+        User user = policy.find(request.getName());
+        if (user == null || !policy.isEnabled()) {
+            // The name is not logged, because a user may have swapped it with the password.
+            throw loginFailure(context.caller(), "the user is unknown, or its token is invalid");
         }
-        return keySpace.currentHeader()
-                .thenApply(header ->
-                        AuthenticateResponse.newBuilder()
+        if (user.getOptions().getNoPassword()) {
+            throw new EtcdException(NO_PASSWORD);
+        }
+        return passwords
+                .matches(request.getPasswordBytes(), user.getPassword(), context)
+                .thenApply(matches -> {
+                    if (!matches) {
+                        throw loginFailure(
+                                context.caller(), "wrong password for the user " + user.getName());
+                    }
+                    return access.tokens().issue(user.getName(), policy);
+                });
+    }
+
+    /** A user of the cluster gives its token as the password, and receives the same token. */
+    private boolean isClusterToken(AuthenticateRequest request, Policy policy) {
+        try {
+            return access.cluster()
+                    .authenticate(null, "Bearer " + request.getPassword())
+                    .userName()
+                    .equals(request.getName());
+        } catch (StatusException e) {
+            if (e.getStatus().getCode() == Status.Code.UNAVAILABLE && !policy.isEnabled()) {
+                throw new EtcdException(e.getStatus());
+            }
+            return false;
+        }
+    }
+
+    private EtcdException loginFailure(CallerIdentity caller, String reason) {
+        access.cluster()
+                .audit()
+                .denied(caller, "EtcdAuthenticate", Status.UNAUTHENTICATED.withDescription(reason));
+        return EtcdError.AUTH_FAILED.exception();
+    }
+
+    /** As in etcd, this needs no user. */
+    private CompletableFuture<AuthStatusResponse> status(
+            AuthStatusRequest request, RequestContext context) {
+        return keySpace.state(KeySpaceClient.AS_NODE)
+                .thenApply(state -> {
+                    Policy policy = access.policy();
+                    return AuthStatusResponse.newBuilder()
+                            .setHeader(keySpace.header(state.getRevision()))
+                            .setEnabled(policy.isEnabled())
+                            .setAuthRevision(policy.stored().getRevision() + 1)
+                            .build();
+                });
+    }
+
+    private CompletableFuture<AuthUserGetResponse> getUser(
+            AuthUserGetRequest request, RequestContext context) {
+        return read(
+                context,
+                caller -> !caller.name().isEmpty() && caller.name().equals(request.getName()),
+                (policy, header) -> {
+                    User user = policy.find(request.getName());
+                    if (user == null) {
+                        throw EtcdError.USER_NOT_FOUND.exception();
+                    }
+                    return AuthUserGetResponse.newBuilder()
+                            .setHeader(header)
+                            .addAllRoles(user.getRolesList())
+                            .build();
+                });
+    }
+
+    private CompletableFuture<AuthUserListResponse> listUsers(
+            AuthUserListRequest request, RequestContext context) {
+        return read(
+                context,
+                unused -> false,
+                (policy, header) ->
+                        AuthUserListResponse.newBuilder()
                                 .setHeader(header)
-                                .setToken(token)
+                                .addAllUsers(
+                                        policy.stored().getUsersList().stream()
+                                                .map(User::getName)
+                                                .toList())
                                 .build());
     }
 
-    private CompletableFuture<AuthStatusResponse> status(
-            AuthStatusRequest request, RequestContext context) {
+    private CompletableFuture<AuthRoleGetResponse> getRole(
+            AuthRoleGetRequest request, RequestContext context) {
+        String name = request.getRole();
+        return read(
+                context,
+                caller -> {
+                    User user = access.policy().find(caller.name());
+                    return user != null && user.getRolesList().contains(name);
+                },
+                (policy, header) -> {
+                    Role role =
+                            policy.stored().getRolesList().stream()
+                                    .filter(each -> each.getName().equals(name))
+                                    .findFirst()
+                                    .orElseThrow(EtcdError.ROLE_NOT_FOUND::exception);
+                    return AuthRoleGetResponse.newBuilder()
+                            .setHeader(header)
+                            .addAllPerm(
+                                    name.equals(Policy.ROOT)
+                                            ? List.of(ALL_KEYS)
+                                            : role.getKeyPermissionList())
+                            .build();
+                });
+    }
+
+    private CompletableFuture<AuthRoleListResponse> listRoles(
+            AuthRoleListRequest request, RequestContext context) {
+        return read(
+                context,
+                unused -> false,
+                (policy, header) ->
+                        AuthRoleListResponse.newBuilder()
+                                .setHeader(header)
+                                .addAllRoles(
+                                        policy.stored().getRolesList().stream()
+                                                .map(Role::getName)
+                                                .toList())
+                                .build());
+    }
+
+    /** Reads the policy linearizably, for an administrator or for a user whom it concerns. */
+    private <R> CompletableFuture<R> read(
+            RequestContext context,
+            Predicate<KeySpaceUser> isConcerned,
+            BiFunction<Policy, ResponseHeader, R> response) {
         return keySpace.state(context)
-                .thenApply(state ->
-                        AuthStatusResponse.newBuilder()
-                                .setHeader(keySpace.header(state.getRevision()))
-                                .setEnabled(access.isEnabled())
-                                .setAuthRevision(access.policy().getRevision() + 1)
+                .thenApply(state -> {
+                    Policy policy = access.policy(); // not newer than the one that permits the read
+                    access.require(
+                            "EtcdAuth",
+                            context.caller(),
+                            user -> user.isAdmin() || isConcerned.test(user));
+                    return response.apply(policy, keySpace.header(state.getRevision()));
+                });
+    }
+
+    private CompletableFuture<AuthChangeResponse> enable(
+            AuthEnableRequest request, RequestContext context) {
+        var enabled =
+                change(
+                        PolicyChange.newBuilder().setEnableWithTokenKey(Passwords.newKey()),
+                        context);
+        return access.cluster().isEnabled()
+                ? enabled.thenApplyAsync(
+                        response -> response,
+                        keySpace.scheduler().delayedExecutor(KEY_PROPAGATION_TIME))
+                : enabled;
+    }
+
+    private CompletableFuture<AuthChangeResponse> addUser(
+            AuthUserAddRequest request, RequestContext context) {
+        User.Builder user =
+                User.newBuilder().setName(request.getName()).setOptions(request.getOptions());
+        var hashed =
+                request.getOptions().getNoPassword()
+                        ? CompletableFuture.completedFuture(ByteString.EMPTY)
+                        : hash(request.getPasswordBytes(), context);
+        return hashed.thenCompose(hash ->
+                change(PolicyChange.newBuilder().setUserAdd(user.setPassword(hash)), context));
+    }
+
+    private CompletableFuture<AuthChangeResponse> changePassword(
+            AuthUserChangePasswordRequest request, RequestContext context) {
+        User.Builder user = User.newBuilder().setName(request.getName());
+        var hashed =
+                request.getPassword().isEmpty()
+                        ? CompletableFuture.completedFuture(decode(request.getHashedPassword()))
+                        : hash(request.getPasswordBytes(), context);
+        return hashed.thenCompose(hash ->
+                change(
+                        PolicyChange.newBuilder().setChangePassword(user.setPassword(hash)),
+                        context));
+    }
+
+    private CompletableFuture<ByteString> hash(ByteString password, RequestContext context) {
+        return keySpace.requireAdmin("EtcdAuth", context)
+                .thenCompose(unused -> passwords.hash(password, context));
+    }
+
+    private static ByteString decode(String hash) {
+        try {
+            return ByteString.copyFrom(Base64.getDecoder().decode(hash));
+        } catch (IllegalArgumentException ignored) {
+            throw new EtcdException(NO_PASSWORD); // as in etcd
+        }
+    }
+
+    private <Q extends MessageLite> ServerCallHandler<Q, AuthChangeResponse> changing(
+            BiFunction<PolicyChange.Builder, Q, PolicyChange.Builder> wrap) {
+        return binder.unary((request, context) ->
+                change(wrap.apply(PolicyChange.newBuilder(), request), context));
+    }
+
+    private CompletableFuture<AuthChangeResponse> change(
+            PolicyChange.Builder change, RequestContext context) {
+        return keySpace.execute(
+                        KeySpaceRequest.newBuilder().setPolicyChange(change).build(), context)
+                .thenApply(response ->
+                        AuthChangeResponse.newBuilder()
+                                .setHeader(keySpace.header(response.getRevision()))
                                 .build());
     }
 }

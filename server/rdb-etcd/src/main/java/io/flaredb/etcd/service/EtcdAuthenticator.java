@@ -1,11 +1,14 @@
 package io.flaredb.etcd.service;
 
+import io.flaredb.etcd.auth.Policy;
+import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AuthGrpc;
 import io.flaredb.etcd.proto.ClusterGrpc;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessRule;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.PeerCertificate;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Contexts;
@@ -18,15 +21,19 @@ import io.grpc.ServerInterceptor;
 import io.grpc.Status;
 import io.grpc.StatusException;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Identifies the caller of each call on an etcd port with TLS. The request path then checks the
- * caller's permissions for each request. Rejections have etcd's texts, by which clients decide to
- * authenticate again; the audit log has the exact reasons. Thread-safe.
+ * Identifies the caller of each call on an etcd port. Unless the port {@link KeySpaceAccess#isOpen
+ * is open}, it rejects callers without valid credentials. Rejections have etcd's texts, by which
+ * clients decide to authenticate again; the audit log has the exact reasons. Thread-safe.
  */
-public record EtcdAuthenticator(AccessControl access) implements ServerInterceptor {
+public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterceptor {
+    /** Stands for a token of an unknown format, which may be a secret. */
+    private static final String MALFORMED = "malformed";
+
     private static final String BEARER = "Bearer ";
 
     private static final List<Metadata.Key<String>> TOKEN_HEADERS =
@@ -43,25 +50,22 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
-        if (!access.isEnabled()) {
-            return next.startCall(call, headers);
-        }
         MethodDescriptor<Q, R> method = call.getMethodDescriptor();
-        String authorization = authorizationIn(headers);
+        String token = tokenIn(headers);
         CallerIdentity anonymous =
                 CallerIdentity.ANONYMOUS.from(
                         call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
         CallerIdentity caller = anonymous;
         try {
-            caller =
-                    access.identifyCall(call.getAttributes(), authorization)
-                            .from(anonymous.address());
-            var unused = access.privilegesOf(caller);
+            caller = callerOf(call.getAttributes(), token).from(anonymous.address());
+            var unused = cluster().privilegesOf(caller);
         } catch (StatusException e) {
             if (!PUBLIC_METHODS.contains(method.getFullMethodName())
                     && AccessRule.of(method) != AccessRule.PUBLIC) {
-                access.audit().denied(caller, "Etcd" + method.getBareMethodName(), e.getStatus());
-                call.close(translate(e.getStatus(), caller, authorization != null), new Metadata());
+                cluster()
+                        .audit()
+                        .denied(caller, "Etcd" + method.getBareMethodName(), e.getStatus());
+                call.close(translate(e.getStatus(), caller, token != null), new Metadata());
                 return new ServerCall.Listener<>() {};
             }
             caller = anonymous;
@@ -74,8 +78,8 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
      */
     public @Nullable CallerIdentity identify(Attributes transport, Metadata headers) {
         try {
-            CallerIdentity caller = access.identifyCall(transport, authorizationIn(headers));
-            var unused = access.privilegesOf(caller);
+            CallerIdentity caller = callerOf(transport, tokenIn(headers));
+            var unused = cluster().privilegesOf(caller);
             return caller;
         } catch (StatusException e) {
             return null; // the call reports the reason
@@ -84,18 +88,15 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
 
     /**
      * Returns whether a caller may read the metrics, and audits a denial. As on the node's HTTP
-     * port, any user of the cluster may. The key space's own users play no part, as in etcd.
+     * port, any caller that the port admits may.
      */
     public boolean admitsScrape(Attributes transport, Metadata headers) {
-        if (!access.isEnabled()) {
-            return true;
-        }
         try {
             var unused =
-                    access.privilegesOf(access.identifyCall(transport, authorizationIn(headers)));
+                    cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
             return true;
         } catch (StatusException e) {
-            access.audit()
+            cluster().audit()
                     .denied(
                             CallerIdentity.ANONYMOUS.from(
                                     transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)),
@@ -105,14 +106,45 @@ public record EtcdAuthenticator(AccessControl access) implements ServerIntercept
         }
     }
 
+    private AccessControl cluster() {
+        return keySpace.access().cluster();
+    }
+
+    /** A caller with the key space's own credentials has them as its token ID. */
+    private CallerIdentity callerOf(Attributes transport, @Nullable String token)
+            throws StatusException {
+        KeySpaceAccess access = keySpace.access();
+        String tokenId = token == null ? null : Tokens.idOf(token);
+        if (access.isOpen()) {
+            CallerIdentity caller = cluster().identifyCall(transport, null);
+            if (token != null) {
+                return caller.withTokenId(Objects.requireNonNullElse(tokenId, MALFORMED));
+            }
+            String name = PeerCertificate.commonNameOf(transport);
+            return name.isEmpty() ? caller : caller.withTokenId(CallerIdentity.COMMON_NAME + name);
+        }
+        if (tokenId == null) {
+            return cluster().identifyCall(transport, token == null ? null : BEARER + token);
+        }
+        Policy policy = access.policy();
+        if (access.tokens().userOf(tokenId, policy) == null
+                && !access.tokens().isNewerThan(tokenId, policy)) {
+            throw Status.UNAUTHENTICATED
+                    .withDescription(
+                            "the key space has not issued the token, or it is no longer valid")
+                    .asException();
+        }
+        return CallerIdentity.ownerOf(keySpace.namespace()).withTokenId(tokenId);
+    }
+
     /** The scheme is optional, because etcd's clients send only the token. */
-    private static @Nullable String authorizationIn(Metadata headers) {
+    private static @Nullable String tokenIn(Metadata headers) {
         for (Metadata.Key<String> header : TOKEN_HEADERS) {
             String value = headers.get(header);
             if (value != null && !value.isEmpty()) {
                 return value.regionMatches(true, 0, BEARER, 0, BEARER.length())
-                        ? value
-                        : BEARER + value;
+                        ? value.substring(BEARER.length()).strip()
+                        : value;
             }
         }
         return null;

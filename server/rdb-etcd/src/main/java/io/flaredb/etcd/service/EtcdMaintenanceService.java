@@ -57,9 +57,10 @@ public final class EtcdMaintenanceService implements BindableService {
                                 ServerCalls.asyncServerStreamingCall(snapshots))
                         .addMethod(
                                 MaintenanceGrpc.getDefragmentMethod(),
-                                binder.unary((unused, unused2) ->
-                                        CompletableFuture.completedFuture(
-                                                DefragmentResponse.getDefaultInstance()))),
+                                binder.unary((unused, context) ->
+                                        keySpace.requireAdmin("EtcdDefragment", context)
+                                                .thenApply(unused2 ->
+                                                        DefragmentResponse.getDefaultInstance()))),
                 Map.of(
                         MaintenanceGrpc.getMoveLeaderMethod(),
                         "use 'flaredb region transfer-leader'",

@@ -102,8 +102,8 @@ public final class EtcdSnapshotSender
                 }
                 files.acquire();
                 try (FileChannel file = newFile(storage)) {
-                    spooler.authorize(() -> caller); // the wait may have outlasted the permission
                     long revision = spooler.writeTo(file);
+                    spooler.authorize(() -> caller); // the file may be newer than the permission
                     arguments += " revision=" + revision;
                     sendFile(file, keySpace.header(revision));
                 } finally {

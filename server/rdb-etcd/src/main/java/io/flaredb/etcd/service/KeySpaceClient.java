@@ -2,6 +2,7 @@ package io.flaredb.etcd.service;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.Payloads;
@@ -48,7 +49,7 @@ public final class KeySpaceClient {
     static final Duration REFRESH_TIMEOUT = Duration.ofMillis(500);
 
     private static final RequestContext REFRESH = asNode(Duration.ofSeconds(2));
-    private static final KeySpaceRequest STATE =
+    static final KeySpaceRequest STATE =
             KeySpaceRequest.newBuilder().setState(StateRequest.getDefaultInstance()).build();
     private static final RegionContext ANY_REPLICA =
             RegionContext.newBuilder().setStaleRead(true).build();
@@ -57,6 +58,7 @@ public final class KeySpaceClient {
     private final Namespace namespace;
     private final EtcdRequestLimits limits;
     private final ByteString prefix;
+    private final KeySpaceAccess access;
 
     /**
      * The highest term of any response. Clients ignore 0, but reject a node whose term is too low.
@@ -71,6 +73,15 @@ public final class KeySpaceClient {
     }
 
     public KeySpaceClient(StoreNode node, Namespace namespace, EtcdRequestLimits limits) {
+        this(node, namespace, limits, /* hasOwnCa= */ false);
+    }
+
+    /**
+     * @param hasOwnCa whether the port admits its callers by certificates of the key space's CA
+     */
+    public KeySpaceClient(
+            StoreNode node, Namespace namespace, EtcdRequestLimits limits, boolean hasOwnCa) {
+        this.access = new KeySpaceAccess(node.environment(), hasOwnCa);
         this.limits = limits;
         this.node = node;
         this.namespace = namespace;
@@ -98,6 +109,19 @@ public final class KeySpaceClient {
 
     public TaskScheduler scheduler() {
         return node.controlLoop().scheduler();
+    }
+
+    public KeySpaceAccess access() {
+        return access;
+    }
+
+    /** Fails unless the caller administers the key space under its current policy. */
+    public CompletableFuture<KeySpaceState> requireAdmin(String operation, RequestContext context) {
+        return state(context)
+                .thenApply(state -> {
+                    access.require(operation, context.caller(), KeySpaceUser::isAdmin);
+                    return state;
+                });
     }
 
     public Namespace namespace() {
@@ -181,9 +205,14 @@ public final class KeySpaceClient {
      */
     public CompletableFuture<KeySpaceResponse> readReplica(
             KeySpaceRequest read, RequestContext context) {
+        return access.send(read, context, this::sendToReplica);
+    }
+
+    private CompletableFuture<KeySpaceResponse> sendToReplica(
+            KeySpaceRequest read, RequestContext context) {
         RegionPeer replica = replica();
         if (replica == null) {
-            return send(read, context);
+            return sendToLeader(read, context);
         }
         RegionContext target =
                 ANY_REPLICA.toBuilder()
@@ -194,7 +223,7 @@ public final class KeySpaceClient {
         return send(read, target, context)
                 .thenCompose(response ->
                         response.hasRegionError()
-                                ? send(read, context)
+                                ? sendToLeader(read, context)
                                 : CompletableFuture.completedFuture(unwrap(response)));
     }
 
@@ -226,8 +255,22 @@ public final class KeySpaceClient {
 
     private CompletableFuture<KeySpaceResponse> send(
             KeySpaceRequest request, RequestContext context) {
-        return send(request, RequestTraits.isSerializable(request) ? ANY_REPLICA : null, context)
-                .thenApply(this::unwrap);
+        return access.send(
+                request,
+                context,
+                RequestTraits.isSerializable(request)
+                        ? this::sendToAnyReplica
+                        : this::sendToLeader);
+    }
+
+    private CompletableFuture<KeySpaceResponse> sendToLeader(
+            KeySpaceRequest request, RequestContext context) {
+        return send(request, null, context).thenApply(this::unwrap);
+    }
+
+    private CompletableFuture<KeySpaceResponse> sendToAnyReplica(
+            KeySpaceRequest read, RequestContext context) {
+        return send(read, ANY_REPLICA, context).thenApply(this::unwrap);
     }
 
     private CompletableFuture<ExtensionResponse> send(

@@ -32,12 +32,6 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
     private static final RequestContext PAGE_CONTEXT =
             KeySpaceClient.asNode(Duration.ofSeconds(30));
 
-    /** Sends a request to a replica. */
-    @FunctionalInterface
-    interface Route {
-        CompletableFuture<KeySpaceResponse> send(KeySpaceRequest request, RequestContext context);
-    }
-
     /** Throws unless the caller may read all keys. */
     void authorize(RequestContext caller) throws InterruptedException {
         var unused =

@@ -7,6 +7,7 @@ import io.flaredb.etcd.proto.HistoryPage;
 import io.flaredb.etcd.proto.HistoryRequest;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.request.EtcdRequestLimits;
+import io.flaredb.etcd.service.KeySpaceAccess;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.rpc.ByteStrings;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -88,6 +89,10 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
 
     ResponseHeader header(long revision) {
         return keySpace.header(revision);
+    }
+
+    KeySpaceAccess access() {
+        return keySpace.access();
     }
 
     WatchResources resources() {

@@ -1,8 +1,11 @@
 package io.flaredb.etcd.watch;
 
+import com.google.common.base.CaseFormat;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.etcd.mvcc.ChangePosition;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.Event;
 import io.flaredb.etcd.proto.KeySpaceState;
@@ -43,10 +46,6 @@ public final class EtcdWatchStream {
     private static final int BURST_BYTES = 16 * 1024;
 
     private static final long NO_WATCH_ID = -1;
-    private static final String DENIED =
-            "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
-    private static final String INVALID_TOKEN =
-            "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
 
     /** A request, and the state of the key space after its arrival. */
     private record QueuedRequest(WatchRequest request, CompletableFuture<KeySpaceState> state) {}
@@ -87,7 +86,9 @@ public final class EtcdWatchStream {
         this.largeRevisions = dispatcher.largeRevisions();
         this.sink = sink;
         this.wake = new CoalescingTrigger(dispatcher.loop(), this::schedule);
-        this.watchers = new WatcherRegistry(dispatcher.resources().admission(), caller);
+        this.watchers =
+                new WatcherRegistry(
+                        dispatcher.access(), dispatcher.resources().admission(), caller);
     }
 
     /** Queues a request. See {@link EtcdWatchSink#onRequestHandled}. */
@@ -202,6 +203,9 @@ public final class EtcdWatchStream {
         } catch (WatchRejectedException e) {
             reject(state, reasonOf(e.failure()));
             return;
+        } catch (EtcdException e) {
+            reject(state, reasonOf(e.getStatus()));
+            return;
         }
         feed.add(watcher, state);
         send(response(watcher.id(), state.getRevision()).setCreated(true));
@@ -221,10 +225,19 @@ public final class EtcdWatchStream {
 
     private static String reasonOf(RequestFailure failure) {
         return switch (failure.code()) {
-            case PERMISSION_DENIED -> DENIED;
-            case UNAUTHENTICATED -> INVALID_TOKEN;
+            case PERMISSION_DENIED -> reasonOf(EtcdError.PERMISSION_DENIED.status());
+            case UNAUTHENTICATED -> reasonOf(EtcdError.INVALID_AUTH_TOKEN.status());
             default -> "flaredb: " + failure.message();
         };
+    }
+
+    /** Formats a status as Go does. */
+    private static String reasonOf(Status status) {
+        return "rpc error: code = %s desc = %s"
+                .formatted(
+                        CaseFormat.UPPER_UNDERSCORE.to(
+                                CaseFormat.UPPER_CAMEL, status.getCode().name()),
+                        status.getDescription());
     }
 
     private void cancel(long id, KeySpaceState state) {
@@ -451,13 +464,24 @@ public final class EtcdWatchStream {
             return true;
         } catch (WatchRejectedException e) {
             if (e.failure().code() == RequestFailure.Code.UNAUTHENTICATED) {
-                release(); // after UNAVAILABLE, clients resume their watches with a new token
-                sink.fail(Status.UNAVAILABLE.withDescription(e.failure().message()));
+                demandNewToken(e.failure().message());
             } else {
                 end(watcher, reasonOf(e.failure()));
             }
-            return false;
+        } catch (EtcdException e) {
+            if (EtcdError.PERMISSION_DENIED.isCauseOf(e)) {
+                end(watcher, reasonOf(e.getStatus()));
+            } else {
+                demandNewToken(e.getStatus().getDescription());
+            }
         }
+        return false;
+    }
+
+    /** After UNAVAILABLE, clients log in again and resume their watches. */
+    private void demandNewToken(@Nullable String reason) {
+        release();
+        sink.fail(Status.UNAVAILABLE.withDescription(reason));
     }
 
     private void end(EtcdWatcher watcher, String reason) {

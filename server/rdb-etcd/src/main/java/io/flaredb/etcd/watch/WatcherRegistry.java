@@ -2,10 +2,13 @@ package io.flaredb.etcd.watch;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.service.KeySpaceAccess;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.watch.WatchAdmission;
 import io.flaredb.server.watch.WatchRejectedException;
 import java.util.Collection;
@@ -28,6 +31,7 @@ final class WatcherRegistry {
         }
     }
 
+    private final KeySpaceAccess access;
     private final WatchAdmission admission;
     private final CallerIdentity caller;
     private final Map<Long, EtcdWatcher> byId = new HashMap<>();
@@ -37,7 +41,8 @@ final class WatcherRegistry {
 
     private long nextId;
 
-    WatcherRegistry(WatchAdmission admission, CallerIdentity caller) {
+    WatcherRegistry(KeySpaceAccess access, WatchAdmission admission, CallerIdentity caller) {
+        this.access = access;
         this.admission = admission;
         this.caller = caller;
     }
@@ -48,6 +53,7 @@ final class WatcherRegistry {
      * @throws WatchRejectedException if a permission or a limit does not allow it
      * @throws InvalidWatchException if the revision is negative, the range is empty or the ID is in
      *     use
+     * @throws EtcdException if the key space's policy does not allow it
      */
     EtcdWatcher create(WatchCreateRequest request, KeySpaceState state, EtcdWatchStream stream) {
         if (request.getStartRevision() < 0) {
@@ -72,8 +78,9 @@ final class WatcherRegistry {
         return watcher;
     }
 
-    /** Throws a {@link WatchRejectedException} unless the caller may currently read a range. */
+    /** Throws like {@link #create} unless the caller may currently read a range. */
     void authorize(KeyRange range) {
+        access.require("EtcdWatch", caller, user -> user.allows(KeyAccess.READ, range));
         admission.authorize("EtcdWatch", caller, range);
     }
 

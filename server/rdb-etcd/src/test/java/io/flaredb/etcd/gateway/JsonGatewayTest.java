@@ -98,7 +98,7 @@ class JsonGatewayTest {
                         "{\"code\":5,\"message\":\"etcdserver: requested lease not found\",\"error\":\"etcdserver: requested lease not found\"}");
         assertThat(post("/v3/kv/range", "").body()).contains("etcdserver: key is not provided");
         assertThat(post("/v3/kv/other", "{}").statusCode()).isEqualTo(404);
-        assertThat(post("/v3/auth/user/add", "{\"name\":\"a\"}").statusCode()).isEqualTo(501);
+        assertThat(post("/v3/cluster/member/add", "{}").statusCode()).isEqualTo(501);
     }
 
     @Test

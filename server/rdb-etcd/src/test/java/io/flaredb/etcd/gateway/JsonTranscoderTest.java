@@ -9,6 +9,7 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.DynamicMessage;
 import com.google.protobuf.Message;
 import com.google.protobuf.util.JsonFormat;
+import io.flaredb.etcd.proto.AuthStatusResponse;
 import io.flaredb.etcd.proto.LeaderResponse;
 import io.flaredb.etcd.proto.LockResponse;
 import io.flaredb.etcd.proto.RangeResponse;
@@ -28,6 +29,7 @@ class JsonTranscoderTest {
                                 RangeResponse.getDescriptor(),
                                 WatchResponse.getDescriptor(),
                                 StatusResponse.getDescriptor(),
+                                AuthStatusResponse.getDescriptor(),
                                 LockResponse.getDescriptor(),
                                 LeaderResponse.getDescriptor())
                         .flatMap(type -> type.getFile().getServices().stream())

@@ -5,6 +5,9 @@ import static io.flaredb.etcd.EtcdRequests.delete;
 import static io.flaredb.etcd.EtcdRequests.get;
 import static io.flaredb.etcd.EtcdRequests.put;
 import static io.flaredb.etcd.EtcdRequests.range;
+import static io.flaredb.etcd.TestCaller.AUTH_FAILED;
+import static io.flaredb.etcd.TestCaller.INVALID_TOKEN;
+import static io.flaredb.etcd.TestCaller.NO_USER;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -18,6 +21,7 @@ import io.flaredb.client.auth.Permission;
 import io.flaredb.etcd.EtcdRequests;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.EtcdServerOptions;
+import io.flaredb.etcd.TestCaller;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmType;
@@ -84,6 +88,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
@@ -101,9 +106,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")
 class EtcdAccessTest {
-    private static final String AUTH_FAILED =
-            "INVALID_ARGUMENT: etcdserver: authentication failed, invalid user ID or password";
-
     private final List<ManagedChannel> channels = new ArrayList<>();
     private final SimpleMeterRegistry metrics = new SimpleMeterRegistry();
     private TestCertificates ca;
@@ -452,7 +454,7 @@ class EtcdAccessTest {
                         AuthGrpc.newBlockingStub(alice)
                                 .authStatus(AuthStatusRequest.getDefaultInstance())
                                 .getEnabled())
-                .isTrue();
+                .isFalse();
 
         admin.auth().revokeToken(issued.info().id());
 
@@ -460,6 +462,79 @@ class EtcdAccessTest {
                 .hasMessage("UNAUTHENTICATED: etcdserver: invalid auth token");
         assertThatThrownBy(() -> auth.authenticate(login("alice", issued.token())))
                 .hasMessage(AUTH_FAILED);
+    }
+
+    @Test
+    void portWithTheNodesTlsNeverOpensToCallersWithoutCredentials() {
+        HostAndPort anyPort = new HostAndPort("127.0.0.1", 0);
+        try (EtcdServer first = EtcdServer.start(space.cluster().store(), "users", anyPort);
+                EtcdServer second = EtcdServer.start(forwardingStore, "users", anyPort)) {
+            var root =
+                    new TestCaller(
+                            connect(first.address(), ca.client("root").channelCredentials()));
+            var alice =
+                    new TestCaller(
+                            connect(second.address(), ca.client("alice").channelCredentials()));
+            var stranger = new TestCaller(connect(second.address(), ca.anonymous()));
+            assertThatThrownBy(() -> stranger.addUser("root")).hasMessage(NO_USER);
+            assertDenied(() -> alice.addUser("root"));
+            root.addUser("root");
+            root.addOwnerOfPrefix("alice");
+            assertThatThrownBy(() -> stranger.logIn("root")).hasMessage(AUTH_FAILED);
+            alice.put("app/a");
+
+            root.enableAuth();
+
+            assertDenied(() -> alice.put("app/a"));
+            assertDenied(() -> alice.put("alice/a"));
+            assertThatThrownBy(() -> stranger.put("alice/a")).hasMessage(NO_USER);
+            root.put("anything");
+            TestCaller user = stranger.as("alice");
+            user.kv().put(put("alice/a", "v".repeat(100_000)).build());
+            assertDenied(() -> user.put("app/a"));
+            root.addOwnerOfPrefix("later");
+            stranger.withToken(root.logIn("later"))
+                    .kv()
+                    .put(put("later/a", "v".repeat(100_000)).build());
+
+            root.disableAuth();
+
+            assertThatThrownBy(() -> user.put("alice/a")).hasMessage(INVALID_TOKEN);
+            assertThatThrownBy(() -> stranger.put("alice/a")).hasMessage(NO_USER);
+            alice.put("app/a");
+        }
+    }
+
+    @Test
+    void commonNameIsTheUserOnAPortWithItsOwnCa() {
+        HostAndPort anyPort = new HostAndPort("127.0.0.1", 0);
+        try (EtcdServer port =
+                EtcdServer.start(
+                        forwardingStore,
+                        "names",
+                        anyPort,
+                        EtcdServerOptions.DEFAULT.withTls(ownCa.server("etcd").load()))) {
+            Function<String, TestCaller> named =
+                    name ->
+                            new TestCaller(
+                                    connect(
+                                            port.address(),
+                                            ownCa.client(name).channelCredentials()));
+            TestCaller installer = named.apply("installer");
+            TestCaller app = named.apply("app");
+            installer.addUser("root");
+            installer.addOwnerOfPrefix("app");
+
+            installer.enableAuth();
+
+            app.put("app/a");
+            assertDenied(() -> app.put("other"));
+            assertDenied(() -> installer.put("app/a"));
+            assertThatThrownBy(() -> named.apply("").put("app/a")).hasMessage(NO_USER);
+            assertThatThrownBy(() -> app.withToken("CN=root").put("app/a"))
+                    .hasMessage(INVALID_TOKEN);
+            app.as("root").put("other");
+        }
     }
 
     @Test

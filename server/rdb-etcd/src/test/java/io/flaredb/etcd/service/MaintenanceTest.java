@@ -159,8 +159,6 @@ class MaintenanceTest {
         assertThatThrownBy(() -> maintenance.moveLeader(ANY))
                 .hasMessage(
                         "UNIMPLEMENTED: flaredb: MoveLeader is not offered; use 'flaredb region transfer-leader'");
-        assertThatThrownBy(() -> AuthGrpc.newBlockingStub(space.channel()).userAdd(ANY))
-                .hasMessageContaining("flaredb user create");
     }
 
     @Test

@@ -1,0 +1,238 @@
+package io.flaredb.etcd.apply;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.auth.Policy;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.AuthPolicy;
+import io.flaredb.etcd.proto.AuthRoleGrantPermissionRequest;
+import io.flaredb.etcd.proto.AuthRoleRevokePermissionRequest;
+import io.flaredb.etcd.proto.AuthUserGrantRoleRequest;
+import io.flaredb.etcd.proto.AuthUserRevokeRoleRequest;
+import io.flaredb.etcd.proto.Permission;
+import io.flaredb.etcd.proto.PolicyChange;
+import io.flaredb.etcd.proto.Role;
+import io.flaredb.etcd.proto.User;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+
+/** Executes one change of the users and roles of a key space, with etcd's rules. */
+final class PolicyExecutor {
+    private static final int MAX_NAME_BYTES = 512;
+
+    /** A policy is one record, and one response between nodes. */
+    private static final int MAX_POLICY_BYTES = 2 << 20;
+
+    private static final int MARGIN_BYTES = 512 << 10;
+    private static final Comparator<ByteString> BYTE_ORDER =
+            ByteString.unsignedLexicographicalComparator();
+    private static final Comparator<String> NAME_ORDER =
+            Comparator.comparing(ByteString::copyFromUtf8, BYTE_ORDER);
+
+    private final KeySpaceUpdate update;
+    private final AuthPolicy before;
+    private final AuthPolicy.Builder policy;
+    private final NavigableMap<String, User> users = new TreeMap<>(NAME_ORDER);
+    private final NavigableMap<String, Role> roles = new TreeMap<>(NAME_ORDER);
+    private final long number;
+    private boolean withdrawsAccess = true;
+
+    PolicyExecutor(KeySpaceUpdate update) {
+        this.update = update;
+        before = update.reader().policy();
+        number = update.state().getPolicyNumber() + 1;
+        policy = before.toBuilder().clearUsers().clearRoles().setRevision(before.getRevision() + 1);
+        before.getUsersList().forEach(user -> users.put(user.getName(), user));
+        before.getRolesList().forEach(role -> roles.put(role.getName(), role));
+    }
+
+    void execute(PolicyChange change) {
+        switch (change.getChangeCase()) {
+            case ENABLE_WITH_TOKEN_KEY -> enable(change.getEnableWithTokenKey());
+            case DISABLE -> disable();
+            case USER_ADD -> addUser(change.getUserAdd());
+            case USER_DELETE -> deleteUser(change.getUserDelete().getName());
+            case CHANGE_PASSWORD -> changePassword(change.getChangePassword());
+            case GRANT_ROLE -> grantRole(change.getGrantRole());
+            case REVOKE_ROLE -> revokeRole(change.getRevokeRole());
+            case ROLE_ADD -> addRole(change.getRoleAdd().getName());
+            case ROLE_DELETE -> deleteRole(change.getRoleDelete().getRole());
+            case GRANT_PERMISSION -> grantPermission(change.getGrantPermission());
+            case REVOKE_PERMISSION -> revokePermission(change.getRevokePermission());
+            case CHANGE_NOT_SET -> throw EtcdError.INVALID_AUTH_MANAGEMENT.exception();
+        }
+    }
+
+    private void save() {
+        AuthPolicy after = policy.addAllUsers(users.values()).addAllRoles(roles.values()).build();
+        // The margin lets the counters grow, so that access can always be withdrawn.
+        if (after.getSerializedSize() > MAX_POLICY_BYTES + (withdrawsAccess ? MARGIN_BYTES : 0)) {
+            throw EtcdException.limitExceeded(
+                    "the users and roles would have %d bytes; the maximum is %d"
+                            .formatted(after.getSerializedSize(), MAX_POLICY_BYTES));
+        }
+        update.writer().putPolicy(after);
+        update.state().setPolicyNumber(number).setAuthEnabled(after.getEnabled());
+        if (withdrawsAccess && (before.getEnabled() || after.getEnabled())) {
+            update.state().setRevocationNumber(number);
+        }
+    }
+
+    private void enable(ByteString tokenKey) {
+        if (!before.getEnabled()) {
+            User root = users.get(Policy.ROOT);
+            if (root == null) {
+                throw EtcdError.ROOT_USER_MISSING.exception();
+            }
+            require(root.getRolesList().contains(Policy.ROOT), EtcdError.ROOT_ROLE_MISSING);
+            policy.setEnabled(true).setTokenKey(tokenKey).setRevision(before.getRevision());
+            save();
+        }
+    }
+
+    private void disable() {
+        if (before.getEnabled()) {
+            policy.clearEnabled().clearTokenKey();
+            save();
+        }
+    }
+
+    private void addUser(User user) {
+        checkName(user.getName(), EtcdError.USER_EMPTY);
+        require(!users.containsKey(user.getName()), EtcdError.USER_EXISTS);
+        users.put(user.getName(), user.toBuilder().setPasswordVersion(number).build());
+        withdrawsAccess = false;
+        save();
+    }
+
+    private void deleteUser(String name) {
+        protectRoot(name.equals(Policy.ROOT));
+        require(users.remove(name) != null, EtcdError.USER_NOT_FOUND);
+        save();
+    }
+
+    private void changePassword(User change) {
+        User.Builder user = user(change.getName()).setPasswordVersion(number);
+        if (!user.getOptions().getNoPassword()) {
+            user.setPassword(change.getPassword());
+        }
+        users.put(user.getName(), user.build());
+        save();
+    }
+
+    private void grantRole(AuthUserGrantRoleRequest request) {
+        User.Builder user = user(request.getUser());
+        String role = request.getRole();
+        require(role.equals(Policy.ROOT) || roles.containsKey(role), EtcdError.ROLE_NOT_FOUND);
+        if (!user.getRolesList().contains(role)) {
+            List<String> granted =
+                    user.addRoles(role).getRolesList().stream().sorted(NAME_ORDER).toList();
+            users.put(user.getName(), user.clearRoles().addAllRoles(granted).build());
+            withdrawsAccess = false;
+            save();
+        }
+    }
+
+    private void revokeRole(AuthUserRevokeRoleRequest request) {
+        protectRoot(request.getName().equals(Policy.ROOT) && request.getRole().equals(Policy.ROOT));
+        User user = user(request.getName()).build();
+        require(user.getRolesList().contains(request.getRole()), EtcdError.ROLE_NOT_GRANTED);
+        users.put(user.getName(), without(request.getRole(), user));
+        save();
+    }
+
+    private static User without(String role, User user) {
+        List<String> kept =
+                user.getRolesList().stream().filter(each -> !each.equals(role)).toList();
+        return user.toBuilder().clearRoles().addAllRoles(kept).build();
+    }
+
+    private void addRole(String name) {
+        checkName(name, EtcdError.ROLE_EMPTY);
+        require(!roles.containsKey(name), EtcdError.ROLE_EXISTS);
+        roles.put(name, Role.newBuilder().setName(name).build());
+        withdrawsAccess = false;
+        save();
+    }
+
+    private void deleteRole(String name) {
+        protectRoot(name.equals(Policy.ROOT));
+        require(roles.remove(name) != null, EtcdError.ROLE_NOT_FOUND);
+        users.replaceAll((unused, user) -> without(name, user));
+        save();
+    }
+
+    /** A permission for the same range is replaced. */
+    private void grantPermission(AuthRoleGrantPermissionRequest request) {
+        require(request.hasPerm(), EtcdError.PERMISSION_NOT_GIVEN);
+        Permission added = request.getPerm();
+        require(
+                !added.getKey().isEmpty()
+                        && !KeySpaceLayout.rangeOf(added.getKey(), added.getRangeEnd()).isEmpty(),
+                EtcdError.INVALID_AUTH_MANAGEMENT);
+        List<Permission> permissions = permissionsOf(request.getName());
+        withdrawsAccess = remove(permissions, added.getKey(), added.getRangeEnd());
+        permissions.add(added);
+        permissions.sort(Comparator.comparing(Permission::getKey, BYTE_ORDER));
+        saveRole(request.getName(), permissions);
+    }
+
+    private void revokePermission(AuthRoleRevokePermissionRequest request) {
+        List<Permission> permissions = permissionsOf(request.getRole());
+        require(
+                remove(permissions, request.getKey(), request.getRangeEnd()),
+                EtcdError.PERMISSION_NOT_GRANTED);
+        saveRole(request.getRole(), permissions);
+    }
+
+    private static boolean remove(
+            List<Permission> permissions, ByteString key, ByteString rangeEnd) {
+        return permissions.removeIf(
+                each -> each.getKey().equals(key) && each.getRangeEnd().equals(rangeEnd));
+    }
+
+    private void saveRole(String name, List<Permission> permissions) {
+        roles.put(name, Role.newBuilder().setName(name).addAllKeyPermission(permissions).build());
+        save();
+    }
+
+    private User.Builder user(String name) {
+        User user = users.get(name);
+        if (user == null) {
+            throw EtcdError.USER_NOT_FOUND.exception();
+        }
+        return user.toBuilder();
+    }
+
+    private List<Permission> permissionsOf(String name) {
+        Role role = roles.get(name);
+        if (role == null) {
+            throw EtcdError.ROLE_NOT_FOUND.exception();
+        }
+        return new ArrayList<>(role.getKeyPermissionList());
+    }
+
+    private void protectRoot(boolean affectsRoot) {
+        require(!affectsRoot || !before.getEnabled(), EtcdError.INVALID_AUTH_MANAGEMENT);
+    }
+
+    private static void checkName(String name, EtcdError ifEmpty) {
+        require(!name.isEmpty(), ifEmpty);
+        int sizeBytes = ByteString.copyFromUtf8(name).size();
+        if (sizeBytes > MAX_NAME_BYTES) {
+            throw EtcdException.limitExceeded(
+                    "the name has %d bytes; the maximum is %d"
+                            .formatted(sizeBytes, MAX_NAME_BYTES));
+        }
+    }
+
+    private static void require(boolean condition, EtcdError error) {
+        if (!condition) {
+            throw error.exception();
+        }
+    }
+}

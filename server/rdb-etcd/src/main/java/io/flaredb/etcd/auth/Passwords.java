@@ -1,0 +1,154 @@
+package io.flaredb.etcd.auth;
+
+import com.google.common.cache.Cache;
+import com.google.common.cache.CacheBuilder;
+import com.google.common.cache.CacheLoader;
+import com.google.common.cache.LoadingCache;
+import com.google.common.hash.HashCode;
+import com.google.common.hash.HashFunction;
+import com.google.common.hash.Hashing;
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.Status;
+import java.net.InetSocketAddress;
+import java.security.SecureRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
+import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.bouncycastle.crypto.generators.OpenBSDBCrypt;
+
+/**
+ * Computes and checks bcrypt hashes on a bounded share of the CPUs. The callers' IP addresses take
+ * turns, so guesses from one address hardly delay the others. Thread-safe.
+ */
+public final class Passwords {
+    /** The default of etcd. A hash takes about 70 ms, and each step doubles that. */
+    private static final int COST = 10;
+
+    private static final int MAX_COST = 15;
+    private static final int MAX_PASSWORD_BYTES = 72;
+    private static final int SALT_BYTES = 16;
+    private static final int MAX_WAITING = 1_024;
+    private static final int MAX_VERIFIED = 4_096;
+    private static final Pattern HASH =
+            Pattern.compile("\\$2[aby]\\$(0[4-9]|[1-3]\\d)\\$[./A-Za-z0-9]{53}");
+    private static final SecureRandom RANDOM = new SecureRandom();
+
+    /** All key spaces of a process share these. */
+    private static final Semaphore CPUS =
+            new Semaphore(Math.max(1, Runtime.getRuntime().availableProcessors() / 4), true);
+
+    private final Executor threads;
+    private final Semaphore cpus;
+    private final Semaphore waiting;
+    private final int maxWaitingPerAddress;
+    private final LoadingCache<Object, Semaphore> turns =
+            CacheBuilder.newBuilder()
+                    .weakValues()
+                    .build(CacheLoader.from(() -> new Semaphore(1, true)));
+
+    /** etcd's clients log in for each command or stream, so a correct password is hashed once. */
+    private final Cache<HashCode, Boolean> verified =
+            CacheBuilder.newBuilder().maximumSize(MAX_VERIFIED).build();
+
+    private final HashFunction fingerprints = Hashing.hmacSha256(newKey().toByteArray());
+
+    /**
+     * @param threads starts a thread for each task
+     */
+    public Passwords(Executor threads) {
+        this(threads, CPUS, MAX_WAITING);
+    }
+
+    /** Creates an instance with custom limits. Visible for tests. */
+    Passwords(Executor threads, Semaphore cpus, int maxWaiting) {
+        this.threads = threads;
+        this.cpus = cpus;
+        this.waiting = new Semaphore(maxWaiting);
+        this.maxWaitingPerAddress = maxWaiting / 4;
+    }
+
+    /** Returns a random key of 256 bits. */
+    public static ByteString newKey() {
+        byte[] key = new byte[32];
+        RANDOM.nextBytes(key);
+        return ByteString.copyFrom(key);
+    }
+
+    /** Hashes a new password. Fails with {@link EtcdException} if too many calls are waiting. */
+    public CompletableFuture<ByteString> hash(ByteString password, RequestContext call) {
+        if (password.size() > MAX_PASSWORD_BYTES) {
+            throw new EtcdException(
+                    Status.UNKNOWN.withDescription("bcrypt: password length exceeds 72 bytes"));
+        }
+        byte[] salt = newKey().substring(0, SALT_BYTES).toByteArray();
+        return run(
+                call,
+                () ->
+                        ByteString.copyFromUtf8(
+                                OpenBSDBCrypt.generate("2a", password.toByteArray(), salt, COST)));
+    }
+
+    /** Checks a password, of which bcrypt uses only the start. Fails like {@link #hash}. */
+    public CompletableFuture<Boolean> matches(
+            ByteString password, ByteString hash, RequestContext call) {
+        Matcher parts = HASH.matcher(hash.toStringUtf8());
+        if (!parts.matches()) {
+            return CompletableFuture.completedFuture(false);
+        }
+        if (Integer.parseInt(parts.group(1)) > MAX_COST) {
+            throw EtcdException.limitExceeded(
+                    "the password's hash has the bcrypt cost %s; the maximum is %d, so change the password"
+                            .formatted(parts.group(1), MAX_COST));
+        }
+        byte[] used =
+                password.substring(0, Math.min(password.size(), MAX_PASSWORD_BYTES)).toByteArray();
+        HashCode login =
+                fingerprints.newHasher().putBytes(hash.toByteArray()).putBytes(used).hash();
+        Supplier<Boolean> check =
+                () -> {
+                    // An earlier call in the queue may have had the same password.
+                    if (verified.getIfPresent(login) == null
+                            && !OpenBSDBCrypt.checkPassword(parts.group(), used)) {
+                        return false;
+                    }
+                    verified.put(login, true);
+                    return true;
+                };
+        return verified.getIfPresent(login) == null
+                ? run(call, check)
+                : CompletableFuture.completedFuture(true);
+    }
+
+    private <T> CompletableFuture<T> run(RequestContext call, Supplier<T> work) {
+        Semaphore turn =
+                turns.getUnchecked(
+                        call.caller().address() instanceof InetSocketAddress remote
+                                ? remote.getAddress()
+                                : "");
+        if (turn.getQueueLength() >= maxWaitingPerAddress || !waiting.tryAcquire()) {
+            return CompletableFuture.failedFuture(EtcdError.TOO_MANY_REQUESTS.exception());
+        }
+        return CompletableFuture.supplyAsync(
+                () -> {
+                    turn.acquireUninterruptibly();
+                    cpus.acquireUninterruptibly();
+                    try {
+                        if (call.isCancelled()) {
+                            throw EtcdError.TIMED_OUT.exception();
+                        }
+                        return work.get();
+                    } finally {
+                        cpus.release();
+                        turn.release();
+                        waiting.release();
+                    }
+                },
+                threads);
+    }
+}

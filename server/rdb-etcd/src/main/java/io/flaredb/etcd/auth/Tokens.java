@@ -1,0 +1,129 @@
+package io.flaredb.etcd.auth;
+
+import com.google.common.base.Ticker;
+import com.google.common.cache.Cache;
+import com.google.common.cache.CacheBuilder;
+import com.google.common.hash.Hashing;
+import com.google.protobuf.ByteString;
+import io.flaredb.etcd.proto.User;
+import io.flaredb.rpc.time.TimeSource;
+import java.net.URLDecoder;
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.time.Duration;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Issues and verifies the tokens of one key space. A token is signed with a key of the policy, so
+ * every node accepts it without a replicated session. As in etcd, it expires on each node that has
+ * not seen it for five minutes. Thread-safe.
+ */
+public final class Tokens {
+    private static final Duration MAX_IDLE_TIME = Duration.ofMinutes(5);
+    private static final int MAX_IN_USE = 65_536;
+
+    /** The user, the policy number, the time of issue in milliseconds, and the signature. */
+    private static final Pattern FORMAT =
+            Pattern.compile("(([!-~]{1,1536})\\.(\\d{1,18})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
+
+    /** The content of a token with a valid signature. */
+    private record Claims(String user, long policyNumber, ByteString key, long versionBase) {}
+
+    private final TimeSource clock;
+    private final Cache<String, Claims> inUse;
+
+    public Tokens(TimeSource clock) {
+        this.clock = clock;
+        Ticker ticker =
+                new Ticker() {
+                    @Override
+                    public long read() {
+                        return clock.nanoTime();
+                    }
+                };
+        inUse =
+                CacheBuilder.newBuilder()
+                        .ticker(ticker)
+                        .expireAfterAccess(MAX_IDLE_TIME)
+                        .maximumSize(MAX_IN_USE)
+                        .build();
+    }
+
+    /** Returns a new token. The policy must be enabled. */
+    public String issue(String user, Policy policy) {
+        return sign(
+                URLEncoder.encode(user, StandardCharsets.UTF_8)
+                        + '.'
+                        + policy.version().getNumber()
+                        + '.'
+                        + clock.currentTimeMillis()
+                        + '.',
+                policy);
+    }
+
+    /** A restore can repeat the policy numbers, so it invalidates all tokens. */
+    private static String sign(String claims, Policy policy) {
+        return claims
+                + Hashing.hmacSha256(policy.stored().getTokenKey().toByteArray())
+                        .newHasher()
+                        .putLong(policy.version().getVersionBase())
+                        .putString(claims, StandardCharsets.UTF_8)
+                        .hash();
+    }
+
+    /**
+     * Replaces a token's signature with its hash, so that the result is no secret. Returns null if
+     * the text is not such a token.
+     */
+    public static @Nullable String idOf(String token) {
+        Matcher parts = FORMAT.matcher(token);
+        return parts.matches()
+                ? parts.group(1)
+                        + Hashing.sha256().hashString(parts.group(5), StandardCharsets.UTF_8)
+                : null;
+    }
+
+    /** Returns the user of a token, or null if the token is not valid under a policy. */
+    public @Nullable User userOf(String id, Policy policy) {
+        Claims claims = verify(id, policy);
+        User user = claims == null ? null : policy.find(claims.user());
+        return claims != null && user != null && claims.policyNumber() >= user.getPasswordVersion()
+                ? user
+                : null;
+    }
+
+    /** Returns whether a token is genuine, and was issued under a later policy. */
+    public boolean isNewerThan(String id, Policy policy) {
+        Claims claims = verify(id, policy);
+        return claims != null && claims.policyNumber() > policy.version().getNumber();
+    }
+
+    private @Nullable Claims verify(String id, Policy policy) {
+        ByteString key = policy.stored().getTokenKey();
+        long versionBase = policy.version().getVersionBase();
+        Claims known = inUse.getIfPresent(id);
+        if (known != null) {
+            return known.key().equals(key) && known.versionBase() == versionBase ? known : null;
+        }
+        Matcher parts = FORMAT.matcher(id);
+        if (key.isEmpty()
+                || !parts.matches()
+                || clock.currentTimeMillis() - Long.parseLong(parts.group(4))
+                        > MAX_IDLE_TIME.toMillis()
+                || !MessageDigest.isEqual(
+                        bytesOf(id), bytesOf(idOf(sign(parts.group(1), policy))))) {
+            return null;
+        }
+        String user = URLDecoder.decode(parts.group(2), StandardCharsets.UTF_8);
+        Claims claims = new Claims(user, Long.parseLong(parts.group(3)), key, versionBase);
+        inUse.put(id, claims);
+        return claims;
+    }
+
+    private static byte @Nullable [] bytesOf(@Nullable String id) {
+        return id == null ? null : id.getBytes(StandardCharsets.UTF_8);
+    }
+}

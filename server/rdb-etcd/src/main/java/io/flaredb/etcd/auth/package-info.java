@@ -1,0 +1,5 @@
+/** The users, roles, passwords and tokens of etcd's authentication. */
+@NullMarked
+package io.flaredb.etcd.auth;
+
+import org.jspecify.annotations.NullMarked;

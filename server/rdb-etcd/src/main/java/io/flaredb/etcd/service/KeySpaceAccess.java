@@ -1,0 +1,245 @@
+package io.flaredb.etcd.service;
+
+import io.flaredb.etcd.auth.KeySpaceUser;
+import io.flaredb.etcd.auth.Policy;
+import io.flaredb.etcd.auth.ReplicaChecks;
+import io.flaredb.etcd.auth.Tokens;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.proto.AuthPolicy;
+import io.flaredb.etcd.proto.Authorization;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
+import io.flaredb.etcd.proto.PolicyVersion;
+import io.flaredb.etcd.proto.User;
+import io.flaredb.etcd.request.RequestTraits;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.server.extension.ExtensionOperation.Permissions;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.Status;
+import io.grpc.StatusException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Authorizes the requests of one port with a cached policy of its key space.
+ *
+ * <p>The cache may be outdated. A denial is therefore checked again after a refresh, and a replica
+ * rejects a permitted request if a later policy has withdrawn any access. Thread-safe.
+ */
+public final class KeySpaceAccess {
+    /** Each further attempt follows another withdrawal of access. */
+    private static final int MAX_ATTEMPTS = 256;
+
+    private static final RequestContext LOAD = KeySpaceClient.asNode(Duration.ofSeconds(5));
+    private static final KeySpaceRequest READ_POLICY =
+            KeySpaceRequest.newBuilder().setReadPolicy(true).build();
+
+    private final AccessControl cluster;
+    private final boolean isOpen;
+    private final Tokens tokens;
+    private final AtomicReference<@Nullable CompletableFuture<?>> load = new AtomicReference<>();
+    private volatile Policy policy = Policy.EMPTY; // written under the lock of this object
+
+    KeySpaceAccess(ServerEnvironment environment, boolean hasOwnCa) {
+        cluster = environment.accessControl();
+        isOpen = hasOwnCa || !cluster.isEnabled();
+        tokens = new Tokens(environment.clock());
+    }
+
+    AccessControl cluster() {
+        return cluster;
+    }
+
+    /**
+     * Returns whether every caller that reaches the port has full access while authentication is
+     * disabled. Otherwise the port admits the cluster's users.
+     */
+    boolean isOpen() {
+        return isOpen;
+    }
+
+    Tokens tokens() {
+        return tokens;
+    }
+
+    /** Returns a policy that is at least as new as every state that this port has read. */
+    Policy policy() {
+        return policy;
+    }
+
+    /**
+     * Checks a caller against the cached policy. Audits a denial, and throws {@link EtcdException}.
+     */
+    public void require(
+            String operation, CallerIdentity caller, Predicate<KeySpaceUser> isPermitted) {
+        try {
+            if (!isPermitted.test(userOf(caller, policy))) {
+                throw EtcdError.PERMISSION_DENIED.exception();
+            }
+        } catch (EtcdException e) {
+            throw audited(e, caller, operation);
+        }
+    }
+
+    private KeySpaceUser userOf(CallerIdentity caller, Policy current) {
+        if (caller.kind() != CallerIdentity.Kind.ANONYMOUS && !caller.isNamespaceOwner()) {
+            return clusterUserOf(caller, current);
+        }
+        String credential = caller.tokenId();
+        if (!current.isEnabled() && (isOpen || credential.isEmpty())) {
+            return KeySpaceUser.ADMIN;
+        }
+        if (credential.isEmpty()) {
+            throw EtcdError.USER_EMPTY.exception();
+        }
+        boolean isCertificate = credential.startsWith(CallerIdentity.COMMON_NAME);
+        User user =
+                isCertificate
+                        ? current.find(credential.substring(CallerIdentity.COMMON_NAME.length()))
+                        : tokens.userOf(credential, current);
+        if (user == null) {
+            throw (isCertificate ? EtcdError.PERMISSION_DENIED : EtcdError.INVALID_AUTH_TOKEN)
+                    .exception();
+        }
+        return current.permissionsOf(user);
+    }
+
+    private KeySpaceUser clusterUserOf(CallerIdentity caller, Policy current) {
+        try {
+            if (cluster.privilegesOf(caller).isClusterAdmin()) {
+                return KeySpaceUser.ADMIN;
+            }
+        } catch (StatusException ignored) {
+            return KeySpaceUser.CLUSTER_USER; // the request path reports the reason
+        }
+        if (current.isEnabled()) {
+            throw EtcdError.PERMISSION_DENIED.exception();
+        }
+        return KeySpaceUser.CLUSTER_USER;
+    }
+
+    /** Sends a request if its caller is permitted. */
+    CompletableFuture<KeySpaceResponse> send(
+            KeySpaceRequest request, RequestContext context, Route route) {
+        return context.caller().kind() == CallerIdentity.Kind.NODE
+                ? sendAndCatchUp(request, context, route)
+                : attempt(request, context, route, 1);
+    }
+
+    private CompletableFuture<KeySpaceResponse> attempt(
+            KeySpaceRequest request, RequestContext context, Route route, int attempt) {
+        Authorization authorization;
+        try {
+            authorization = authorize(request, context.caller());
+        } catch (EtcdException e) {
+            if (attempt > 1) {
+                return CompletableFuture.failedFuture(
+                        audited(e, context.caller(), RequestTraits.logNameOf(request)));
+            }
+            return sendAndCatchUp(KeySpaceClient.STATE, context, route)
+                    .thenCompose(unused -> attempt(request, context, route, attempt + 1));
+        }
+        return sendAndCatchUp(
+                        request.toBuilder().setAuthorization(authorization).build(), context, route)
+                .thenCompose(response -> {
+                    if (!response.getIsAuthorizationOutdated()) {
+                        return CompletableFuture.completedFuture(response);
+                    }
+                    if (attempt == MAX_ATTEMPTS) {
+                        throw EtcdError.AUTH_OLD_REVISION.exception();
+                    }
+                    return attempt(request, context, route, attempt + 1);
+                });
+    }
+
+    /** Records a denial, and returns it. */
+    private EtcdException audited(EtcdException denial, CallerIdentity caller, String operation) {
+        Status status = denial.getStatus();
+        if (status.getCode() == Status.Code.INVALID_ARGUMENT) { // etcd's code for a missing user
+            status = Status.UNAUTHENTICATED.withDescription(status.getDescription());
+        }
+        cluster.audit().denied(caller, operation, status);
+        return denial;
+    }
+
+    private Authorization authorize(KeySpaceRequest request, CallerIdentity caller) {
+        Policy current = policy();
+        KeySpaceUser user = userOf(caller, current);
+        var authorization = Authorization.newBuilder().setPolicy(current.version());
+        if (user.name().isEmpty()) {
+            if (request.hasSnapshotStep()
+                    && current.stored().getUsersCount() > 0
+                    && !user.isAdmin()) {
+                throw EtcdError.PERMISSION_DENIED.exception(); // the file has the password hashes
+            }
+            return authorization.build();
+        }
+        Permissions needed = RequestTraits.etcdPermissionsOf(request);
+        if (needed.needsAdmin()
+                || !needed.keys().stream()
+                        .allMatch(each -> user.allows(each.access(), each.range()))) {
+            throw EtcdError.PERMISSION_DENIED.exception();
+        }
+        if (request.hasLeaseLeases() || request.getLeaseTimeToLive().getKeys()) {
+            authorization.addAllForbidden(user.forbiddenSpans(KeyAccess.READ));
+        } else if (!ReplicaChecks.leasesOf(request).isEmpty()) {
+            authorization.addAllForbidden(user.forbiddenSpans(KeyAccess.WRITE));
+        }
+        return authorization.build();
+    }
+
+    /** Completes when the cache is as new as the policy that the response names. */
+    private CompletableFuture<KeySpaceResponse> sendAndCatchUp(
+            KeySpaceRequest request, RequestContext context, Route route) {
+        return route.send(request, context)
+                .thenCompose(response ->
+                        policy().isOlderThan(response.getPolicyVersion())
+                                ? catchUp(response.getPolicyVersion(), route)
+                                        .thenApply(unused -> response)
+                                : CompletableFuture.completedFuture(response));
+    }
+
+    /** Concurrent calls share a load, and start another one if its result is too old for them. */
+    private CompletableFuture<?> catchUp(PolicyVersion version, Route route) {
+        if (version.getNumber() == 0) {
+            update(version, AuthPolicy.getDefaultInstance());
+        }
+        if (!policy().isOlderThan(version)) {
+            return CompletableFuture.completedFuture(true);
+        }
+        CompletableFuture<Boolean> own = new CompletableFuture<>();
+        CompletableFuture<?> running = load.compareAndExchange(null, own);
+        if (running != null) {
+            return running.thenCompose(unused -> catchUp(version, route));
+        }
+        return Futures.started(() -> route.send(READ_POLICY, LOAD))
+                .thenAccept(response -> {
+                    update(response.getPolicyVersion(), response.getPolicy());
+                    if (policy().isOlderThan(version)) { // another replica has responded
+                        throw EtcdError.AUTH_OLD_REVISION.exception();
+                    }
+                })
+                .whenComplete((unused, error) -> {
+                    load.set(null);
+                    if (error == null) {
+                        own.complete(true);
+                    } else {
+                        own.completeExceptionally(error);
+                    }
+                });
+    }
+
+    private synchronized void update(PolicyVersion version, AuthPolicy stored) {
+        if (policy.isOlderThan(version)) {
+            policy = new Policy(version, stored);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+package io.flaredb.etcd.auth;
+
+import static com.google.protobuf.ByteString.copyFromUtf8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.request.RequestContext;
+import java.net.InetSocketAddress;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.stream.IntStream;
+import org.bouncycastle.crypto.generators.OpenBSDBCrypt;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(60)
+class PasswordsTest {
+    private static final ByteString SECRET = copyFromUtf8("secret");
+    private static final ByteString WRONG = copyFromUtf8("wrong");
+    private static final ByteString HASH =
+            copyFromUtf8(OpenBSDBCrypt.generate("2a", SECRET.toByteArray(), new byte[16], 4));
+
+    private final Semaphore cpus = new Semaphore(1, true);
+    private final List<Thread> threads = new ArrayList<>();
+    private final Passwords passwords =
+            new Passwords(task -> threads.add(Thread.ofVirtual().start(task)), cpus, 8);
+
+    private static RequestContext from(int host) {
+        return () -> CallerIdentity.ANONYMOUS.from(new InetSocketAddress("192.0.2." + host, 1));
+    }
+
+    /** Returns when the check waits or has been rejected. */
+    private CompletableFuture<Boolean> queue(ByteString password, int host) {
+        CompletableFuture<Boolean> result = passwords.matches(password, HASH, from(host));
+        while (!result.isDone() && threads.getLast().getState() != Thread.State.WAITING) {
+            Thread.yield();
+        }
+        return result;
+    }
+
+    @Test
+    void addressHasOneTurnAndABoundedQueue() {
+        cpus.acquireUninterruptibly();
+        var guesses = IntStream.range(0, 4).mapToObj(unused -> queue(WRONG, 1)).toList();
+        var other = queue(SECRET, 2);
+
+        assertThat(cpus.getQueueLength()).isEqualTo(2);
+        assertThatThrownBy(guesses.getLast()::join).hasMessageContaining("too many requests");
+        cpus.release();
+        assertThat(other.join()).isTrue();
+        assertThat(guesses.subList(0, 3)).noneMatch(CompletableFuture::join);
+    }
+
+    @Test
+    void knownPasswordIsAcceptedWhileTheQueueIsFull() {
+        assertThat(passwords.matches(SECRET, HASH, from(1)).join()).isTrue();
+        cpus.acquireUninterruptibly();
+        var guesses = IntStream.range(0, 9).mapToObj(host -> queue(WRONG, host)).toList();
+
+        assertThatThrownBy(guesses.getLast()::join).hasMessageContaining("too many requests");
+        assertThat(passwords.matches(SECRET, HASH, from(1))).isCompletedWithValue(true);
+        cpus.release();
+    }
+
+    @Test
+    void hashThatIsInvalidOrTooCostlyIsNotComputed() {
+        assertThat(passwords.matches(ByteString.EMPTY, ByteString.EMPTY, from(1)))
+                .isCompletedWithValue(false);
+        assertThatThrownBy(() ->
+                        passwords.matches(
+                                SECRET,
+                                copyFromUtf8(HASH.toStringUtf8().replace("$04$", "$31$")),
+                                from(1)))
+                .hasMessageContaining("bcrypt cost 31; the maximum is 15");
+    }
+}

@@ -1,0 +1,73 @@
+package io.flaredb.etcd.auth;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.etcd.proto.AuthPolicy;
+import io.flaredb.etcd.proto.PolicyVersion;
+import io.flaredb.etcd.proto.User;
+import io.flaredb.rpc.time.TimeSource;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Test;
+
+class TokensTest {
+    private static final User APP = User.newBuilder().setName("app").build();
+    private static final AuthPolicy STORED =
+            AuthPolicy.newBuilder()
+                    .setEnabled(true)
+                    .setTokenKey(Passwords.newKey())
+                    .addUsers(APP)
+                    .addUsers(User.newBuilder().setName("root"))
+                    .build();
+    private static final Policy POLICY =
+            new Policy(PolicyVersion.newBuilder().setNumber(5).build(), STORED);
+
+    private final AtomicLong nowMillis = new AtomicLong(1_000);
+    private final TimeSource clock =
+            new TimeSource(nowMillis::get, () -> TimeUnit.MILLISECONDS.toNanos(nowMillis.get()));
+    private final Tokens tokens = new Tokens(clock);
+    private final String token = tokens.issue("app", POLICY);
+    private final String id = idOf(token);
+
+    private static String idOf(String token) {
+        return Objects.requireNonNull(Tokens.idOf(token));
+    }
+
+    @Test
+    void tokenExpiresWhereItIsNotInUse() {
+        for (int i = 0; i < 3; i++) {
+            assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
+            nowMillis.addAndGet(TimeUnit.MINUTES.toMillis(4));
+        }
+        assertThat(new Tokens(clock).userOf(id, POLICY)).isNull();
+
+        nowMillis.addAndGet(TimeUnit.MINUTES.toMillis(2));
+
+        assertThat(tokens.userOf(id, POLICY)).isNull();
+    }
+
+    @Test
+    void neitherAnAlteredTokenNorItsIdIsAccepted() {
+        for (String forged :
+                List.of(
+                        id,
+                        token.replace("app.", "root."),
+                        token.replace(".5.", ".6."),
+                        token.replace(".1000.", ".1001."))) {
+            assertThat(tokens.userOf(idOf(forged), POLICY)).isNull();
+            assertThat(tokens.isNewerThan(idOf(forged), POLICY)).isFalse();
+        }
+    }
+
+    @Test
+    void restoreInvalidatesTokens() {
+        Policy restored =
+                new Policy(POLICY.version().toBuilder().setVersionBase(1).build(), STORED);
+        assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
+
+        assertThat(tokens.userOf(id, restored)).isNull();
+        assertThat(new Tokens(clock).userOf(id, restored)).isNull();
+    }
+}

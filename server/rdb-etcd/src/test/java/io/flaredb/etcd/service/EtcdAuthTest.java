@@ -1,0 +1,406 @@
+package io.flaredb.etcd.service;
+
+import static io.flaredb.etcd.EtcdRequests.delete;
+import static io.flaredb.etcd.EtcdRequests.get;
+import static io.flaredb.etcd.EtcdRequests.put;
+import static io.flaredb.etcd.EtcdRequests.range;
+import static io.flaredb.etcd.TestCaller.AUTH_FAILED;
+import static io.flaredb.etcd.TestCaller.DENIED;
+import static io.flaredb.etcd.TestCaller.INVALID_TOKEN;
+import static io.flaredb.etcd.TestCaller.NO_USER;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.common.util.concurrent.Futures;
+import io.flaredb.client.FlareDb;
+import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestCaller;
+import io.flaredb.etcd.TestKeySpace;
+import io.flaredb.etcd.proto.AuthGrpc;
+import io.flaredb.etcd.proto.AuthRoleAddRequest;
+import io.flaredb.etcd.proto.AuthRoleDeleteRequest;
+import io.flaredb.etcd.proto.AuthRoleGetRequest;
+import io.flaredb.etcd.proto.AuthRoleListRequest;
+import io.flaredb.etcd.proto.AuthStatusRequest;
+import io.flaredb.etcd.proto.AuthUserAddRequest;
+import io.flaredb.etcd.proto.AuthUserDeleteRequest;
+import io.flaredb.etcd.proto.AuthUserGetRequest;
+import io.flaredb.etcd.proto.AuthUserListRequest;
+import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.DefragmentRequest;
+import io.flaredb.etcd.proto.HashKVRequest;
+import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
+import io.flaredb.etcd.proto.LeaseLeasesRequest;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.Permission;
+import io.flaredb.etcd.proto.RequestOp;
+import io.flaredb.etcd.proto.SnapshotRequest;
+import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreServer;
+import io.flaredb.storage.StorageOptions;
+import io.grpc.ManagedChannel;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.IntStream;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Tests etcd's users without TLS. Each test has its own key space. Changes go through the store
+ * with the replica, and are observed through one that has none.
+ */
+@Timeout(120)
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SuppressWarnings("NullAway.Init")
+class EtcdAuthTest {
+    private static final HostAndPort ANY_PORT = new HostAndPort("127.0.0.1", 0);
+
+    private final List<EtcdServer> ports = new ArrayList<>();
+    private final List<ManagedChannel> channels = new ArrayList<>();
+    private TestKeySpace cluster;
+    private StoreServer forwardingStore;
+    private int keySpaces;
+    private TestCaller local;
+    private TestCaller remote;
+
+    @BeforeAll
+    void start(@TempDir Path directory) {
+        cluster = new TestKeySpace(directory.resolve("first"));
+        try (FlareDb admin = cluster.connectNative()) {
+            admin.cluster().pauseScheduler("balance-replicas");
+        }
+        forwardingStore =
+                StoreServer.start(
+                        directory.resolve("second"),
+                        ANY_PORT,
+                        List.of(cluster.cluster().address()),
+                        StoreOptions.defaults()
+                                .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20))
+                                .withInitialRegions(new InitialRegions(1, List.of())),
+                        unused -> {});
+    }
+
+    @BeforeEach
+    void createKeySpace() {
+        String name = "space-" + keySpaces++;
+        local = serve(cluster.cluster().store(), name);
+        remote = serve(forwardingStore, name);
+    }
+
+    private TestCaller serve(StoreServer store, String name) {
+        ports.add(EtcdServer.start(store, name, ANY_PORT));
+        channels.add(TestKeySpace.connect(ports.getLast().address()));
+        return new TestCaller(channels.getLast());
+    }
+
+    @AfterEach
+    void closePorts() {
+        channels.forEach(ManagedChannel::shutdownNow);
+        ports.forEach(EtcdServer::close);
+        channels.clear();
+        ports.clear();
+    }
+
+    @AfterAll
+    void stop() {
+        forwardingStore.close();
+        cluster.close();
+    }
+
+    /** Returns root on the store with the replica. */
+    private TestCaller enableWithApp() {
+        local.addUser("root");
+        local.addOwnerOfPrefix("app");
+        local.enableAuth();
+        return local.as("root");
+    }
+
+    @Test
+    void enablingTakesEffectOnAnotherNodeAtOnce() {
+        remote.put("before");
+        enableWithApp();
+
+        assertThatThrownBy(() -> remote.put("after")).hasMessage(NO_USER);
+        assertThatThrownBy(() -> remote.withToken("guess").put("after")).hasMessage(INVALID_TOKEN);
+        assertThatThrownBy(() -> remote.logIn("app", "wrong")).hasMessage(AUTH_FAILED);
+        assertThatThrownBy(() -> remote.logIn("nobody")).hasMessage(AUTH_FAILED);
+        assertThat(remote.auth().authStatus(AuthStatusRequest.getDefaultInstance()).getEnabled())
+                .isTrue();
+    }
+
+    @Test
+    void nodeWithAnOutdatedPolicyServesNoRead() {
+        remote.put("secret");
+        enableWithApp();
+
+        assertThatThrownBy(() -> remote.kv().range(get("secret").setSerializable(true).build()))
+                .hasMessage(NO_USER);
+    }
+
+    @Test
+    void nodeWithAnOutdatedPolicySendsNoSnapshot() {
+        enableWithApp();
+
+        assertThatThrownBy(() ->
+                        remote.maintenance().snapshot(SnapshotRequest.getDefaultInstance()).next())
+                .hasMessage(NO_USER);
+    }
+
+    @Test
+    void tokenAndGrantWorkOnAnotherNodeAtOnce() {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.withToken(local.logIn("app"));
+
+        app.put("app/a");
+        assertThatThrownBy(() -> app.put("more")).hasMessage(DENIED);
+        root.grant("app", Permission.Type.WRITE, "more", "");
+        app.put("more");
+        assertThatThrownBy(() -> app.kv().range(get("more").build())).hasMessage(DENIED);
+    }
+
+    @Test
+    void withdrawnAccessEndsOnAnotherNodeAtOnce() {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+
+        root.grant("app", Permission.Type.READ, "app/", "app0");
+        assertThatThrownBy(() -> app.put("app/a")).hasMessage(DENIED);
+        root.revokeRole("app", "app");
+        assertThatThrownBy(() -> app.kv().range(get("app/a").build())).hasMessage(DENIED);
+        root.grantRole("app", "root");
+        app.put("anything");
+        root.changePassword("app", "new");
+        assertThatThrownBy(() -> app.put("anything")).hasMessage(INVALID_TOKEN);
+        assertThatThrownBy(() -> remote.logIn("app")).hasMessage(AUTH_FAILED);
+        remote.withToken(remote.logIn("app", "new")).put("anything");
+    }
+
+    @Test
+    void tokenDoesNotSurviveItsUserOrTheDisablingOfAuthentication() {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+
+        root.auth().userDelete(AuthUserDeleteRequest.newBuilder().setName("app").build());
+        root.auth().roleDelete(AuthRoleDeleteRequest.newBuilder().setRole("app").build());
+        root.addOwnerOfPrefix("app");
+        assertThatThrownBy(() -> app.put("app/a")).hasMessage(INVALID_TOKEN);
+
+        root.disableAuth();
+        app.put("anything");
+        assertThatThrownBy(() -> remote.logIn("app"))
+                .hasMessageContaining("authentication is not enabled");
+        local.enableAuth();
+        assertThatThrownBy(() -> root.put("anything")).hasMessage(INVALID_TOKEN);
+    }
+
+    @Test
+    void tokenIsInvalidInAnotherKeySpaceWithTheSameUsers() {
+        enableWithApp();
+        String token = local.logIn("root");
+        createKeySpace();
+        enableWithApp();
+
+        assertThatThrownBy(() -> local.withToken(token).put("a")).hasMessage(INVALID_TOKEN);
+    }
+
+    @Test
+    void rangeMaySpanThePermissionsOfSeveralRoles() {
+        TestCaller root = enableWithApp();
+        root.addUser("next");
+        root.grant("next", Permission.Type.READ, "app0", "b");
+        root.grantRole("app", "next");
+        var kv = remote.as("app").kv();
+
+        kv.range(range("app/", "b").build());
+        assertThatThrownBy(() -> kv.range(range("app/", "b0").build())).hasMessage(DENIED);
+        assertThatThrownBy(() -> kv.range(range("app/", "\0").build())).hasMessage(DENIED);
+        assertThatThrownBy(() -> kv.deleteRange(delete("app/", "b").build())).hasMessage(DENIED);
+    }
+
+    @Test
+    void onlyRootAdministers() {
+        TestCaller root = enableWithApp();
+        root.grant("app", Permission.Type.READWRITE, "\0", "\0");
+        TestCaller app = remote.as("app");
+        List<ThrowingCallable> calls =
+                List.of(
+                        app::disableAuth,
+                        () -> app.addUser("other"),
+                        () -> app.grantRole("app", "root"),
+                        () -> app.changePassword("app", "new"),
+                        () -> app.auth().userList(AuthUserListRequest.getDefaultInstance()),
+                        () -> app.auth().roleList(AuthRoleListRequest.getDefaultInstance()),
+                        () ->
+                                app.auth()
+                                        .userGet(
+                                                AuthUserGetRequest.newBuilder()
+                                                        .setName("root")
+                                                        .build()),
+                        () ->
+                                app.auth()
+                                        .roleGet(
+                                                AuthRoleGetRequest.newBuilder()
+                                                        .setRole("root")
+                                                        .build()),
+                        () ->
+                                app.kv()
+                                        .compact(
+                                                CompactionRequest.newBuilder()
+                                                        .setRevision(1)
+                                                        .build()),
+                        () -> app.maintenance().hashKV(HashKVRequest.getDefaultInstance()),
+                        () -> app.maintenance().defragment(DefragmentRequest.getDefaultInstance()),
+                        () ->
+                                app.maintenance()
+                                        .snapshot(SnapshotRequest.getDefaultInstance())
+                                        .next());
+
+        calls.forEach(call -> assertThatThrownBy(call).hasMessage(DENIED));
+        assertThat(
+                        app.auth()
+                                .userGet(AuthUserGetRequest.newBuilder().setName("app").build())
+                                .getRolesList())
+                .containsExactly("app");
+        assertThat(
+                        app.auth()
+                                .roleGet(AuthRoleGetRequest.newBuilder().setRole("app").build())
+                                .getPermCount())
+                .isEqualTo(2);
+    }
+
+    @Test
+    void leaseNeedsThePermissionForAllItsKeys() throws Exception {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+        long lease =
+                root.leases()
+                        .leaseGrant(LeaseGrantRequest.newBuilder().setTTL(600).build())
+                        .getID();
+        var attach = put("app/a", "").setLease(lease).build();
+        var nested =
+                RequestOp.newBuilder()
+                        .setRequestTxn(
+                                TxnRequest.newBuilder()
+                                        .addFailure(RequestOp.newBuilder().setRequestPut(attach)));
+        var revoke = LeaseRevokeRequest.newBuilder().setID(lease).build();
+        var inspect = LeaseTimeToLiveRequest.newBuilder().setID(lease);
+        app.kv().put(attach);
+
+        for (String foreign : List.of("a", "app0", "z")) {
+            root.kv().put(put(foreign, "").setLease(lease).build());
+            var renewals = LeaseGrpc.newBlockingV2Stub(app.channel()).leaseKeepAlive();
+            renewals.write(LeaseKeepAliveRequest.newBuilder().setID(lease).build());
+            List<ThrowingCallable> calls =
+                    List.of(
+                            renewals::read,
+                            () -> app.kv().put(attach),
+                            () -> app.kv().txn(TxnRequest.newBuilder().addSuccess(nested).build()),
+                            () -> app.leases().leaseRevoke(revoke),
+                            () -> app.leases().leaseTimeToLive(inspect.setKeys(true).build()),
+                            () ->
+                                    app.leases()
+                                            .leaseLeases(LeaseLeasesRequest.getDefaultInstance()));
+
+            calls.forEach(call -> assertThatThrownBy(call).hasMessage(DENIED));
+            assertThat(app.leases().leaseTimeToLive(inspect.setKeys(false).build()).getTTL())
+                    .isPositive();
+            root.kv().deleteRange(delete(foreign, "").build());
+        }
+        app.leases().leaseRevoke(revoke);
+    }
+
+    @Test
+    void watcherReceivesNoEventAfterItsRoleIsRevoked() throws Exception {
+        TestCaller root = enableWithApp();
+        TestCaller app = remote.as("app");
+        String denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+        assertThat(app.watch("other").read().getCancelReason()).isEqualTo(denied);
+        var watch = app.watch("app/a");
+        assertThat(watch.read().getCanceled()).isFalse();
+
+        root.revokeRole("app", "app");
+        root.put("app/a");
+
+        assertThat(watch.read().getCancelReason()).isEqualTo(denied);
+    }
+
+    @Test
+    void watchMustResumeWithANewTokenAfterEnablingOrAPasswordChange() throws Exception {
+        var anonymous = remote.watch("app/a");
+        anonymous.read();
+        TestCaller root = enableWithApp();
+        root.put("app/a");
+        assertThatThrownBy(anonymous::read)
+                .hasMessage("UNAVAILABLE: etcdserver: user name is empty");
+        assertThat(remote.watch("app/a").read().getCancelReason())
+                .isEqualTo(
+                        "rpc error: code = InvalidArgument desc = etcdserver: user name is empty");
+        var watch = remote.as("app").watch("app/a");
+        watch.read();
+
+        root.changePassword("app", "new");
+        root.put("app/a");
+
+        assertThatThrownBy(watch::read).hasMessage("UNAVAILABLE: etcdserver: invalid auth token");
+    }
+
+    @Test
+    void concurrentWithdrawalsAllSucceed() {
+        TestCaller root = enableWithApp();
+        List<String> roles = IntStream.range(0, 40).mapToObj(i -> "role-" + i).toList();
+        roles.forEach(
+                role -> root.auth().roleAdd(AuthRoleAddRequest.newBuilder().setName(role).build()));
+        var auth = AuthGrpc.newFutureStub(remote.as("root").channel());
+
+        var deletions =
+                roles.stream()
+                        .map(role ->
+                                auth.roleDelete(
+                                        AuthRoleDeleteRequest.newBuilder().setRole(role).build()))
+                        .toList();
+
+        deletions.forEach(Futures::getUnchecked);
+        assertThat(root.auth().roleList(AuthRoleListRequest.getDefaultInstance()).getRolesList())
+                .containsExactly("app", "root");
+    }
+
+    @Test
+    void fullPolicyRejectsAdditionsButNotWithdrawals() {
+        TestCaller root = enableWithApp();
+        root.grant("app", Permission.Type.READ, "a".repeat(1 << 20), "");
+
+        assertThatThrownBy(() -> root.grant("app", Permission.Type.READ, "b".repeat(1 << 20), ""))
+                .hasMessageStartingWith(
+                        "RESOURCE_EXHAUSTED: flaredb: the users and roles would have");
+        assertThatThrownBy(() ->
+                        root.auth()
+                                .userAdd(
+                                        AuthUserAddRequest.newBuilder()
+                                                .setName("n".repeat(513))
+                                                .build()))
+                .hasMessageContaining("the name has 513 bytes; the maximum is 512");
+        root.revokeRole("app", "app");
+    }
+
+    @Test
+    void nameMayHaveAnyCharacters() {
+        TestCaller root = enableWithApp();
+        root.addOwnerOfPrefix("é .1.2.+%");
+
+        remote.as("é .1.2.+%").put("é .1.2.+%/a");
+    }
+}
