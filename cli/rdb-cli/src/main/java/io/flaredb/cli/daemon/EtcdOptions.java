@@ -60,7 +60,7 @@ public final class EtcdOptions {
             names = CA,
             paramLabel = "[NAME=]FILE,...",
             description =
-                    "PEM file with the CAs of a key space's clients. Its port then requires a certificate of these CAs, and any such certificate has full access to this key space and to nothing else. Default: the node's TLS and users.")
+                    "PEM file with the CAs of a key space's clients. Its port then requires a certificate of these CAs, which gives access to this key space and to nothing else. Default: the node's TLS and users.")
     private @Nullable String caFiles;
 
     @Option(

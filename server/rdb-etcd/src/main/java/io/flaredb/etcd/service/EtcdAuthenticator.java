@@ -92,11 +92,11 @@ public record EtcdAuthenticator(KeySpaceClient keySpace) implements ServerInterc
      */
     public boolean admitsScrape(Attributes transport, Metadata headers) {
         try {
-            var unused =
-                    cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
+            var unused = cluster().privilegesOf(callerOf(transport, tokenIn(headers)));
             return true;
         } catch (StatusException e) {
-            cluster().audit()
+            cluster()
+                    .audit()
                     .denied(
                             CallerIdentity.ANONYMOUS.from(
                                     transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)),
