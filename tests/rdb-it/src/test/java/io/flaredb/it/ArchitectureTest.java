@@ -215,6 +215,8 @@ class ArchitectureTest {
                         "AdmissionControl",
                         "LatencySampler",
                         "StoreCompactor",
+                        // Salts and keys must be unpredictable.
+                        "Passwords",
                         // It runs in the command-line tool.
                         "EtcdImporter");
     }

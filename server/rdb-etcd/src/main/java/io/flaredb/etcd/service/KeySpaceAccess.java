@@ -128,14 +128,14 @@ public final class KeySpaceAccess {
 
     /** Sends a request if its caller is permitted. */
     CompletableFuture<KeySpaceResponse> send(
-            KeySpaceRequest request, RequestContext context, Route route) {
+            KeySpaceRequest request, RequestContext context, ReplicaRoute route) {
         return context.caller().kind() == CallerIdentity.Kind.NODE
                 ? sendAndCatchUp(request, context, route)
                 : attempt(request, context, route, 1);
     }
 
     private CompletableFuture<KeySpaceResponse> attempt(
-            KeySpaceRequest request, RequestContext context, Route route, int attempt) {
+            KeySpaceRequest request, RequestContext context, ReplicaRoute route, int attempt) {
         Authorization authorization;
         try {
             authorization = authorize(request, context.caller());
@@ -198,7 +198,7 @@ public final class KeySpaceAccess {
 
     /** Completes when the cache is as new as the policy that the response names. */
     private CompletableFuture<KeySpaceResponse> sendAndCatchUp(
-            KeySpaceRequest request, RequestContext context, Route route) {
+            KeySpaceRequest request, RequestContext context, ReplicaRoute route) {
         return route.send(request, context)
                 .thenCompose(response ->
                         policy().isOlderThan(response.getPolicyVersion())
@@ -208,7 +208,7 @@ public final class KeySpaceAccess {
     }
 
     /** Concurrent calls share a load, and start another one if its result is too old for them. */
-    private CompletableFuture<?> catchUp(PolicyVersion version, Route route) {
+    private CompletableFuture<?> catchUp(PolicyVersion version, ReplicaRoute route) {
         if (version.getNumber() == 0) {
             update(version, AuthPolicy.getDefaultInstance());
         }

@@ -25,7 +25,7 @@ import org.slf4j.LoggerFactory;
  *
  * @param checkSpace throws if the disk cannot take that many more bytes
  */
-record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace) {
+record SnapshotSpooler(ReplicaRoute leader, ReplicaRoute localReplica, LongConsumer checkSpace) {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotSpooler.class);
 
     private static final int MAX_ATTEMPTS = 12;
@@ -56,7 +56,7 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
     }
 
     private long attempt(FileChannel file) throws IOException, InterruptedException {
-        Route route = leader;
+        ReplicaRoute route = leader;
         KeySpaceResponse view;
         try {
             view = open(route);
@@ -89,7 +89,7 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
     }
 
     /** Ignores interrupts, because a cancelled call must learn which view to close. */
-    private static KeySpaceResponse open(Route route) {
+    private static KeySpaceResponse open(ReplicaRoute route) {
         try {
             return send(route, SnapshotStep.newBuilder().setOpen(true), KeySpaceClient.AS_NODE)
                     .join();
@@ -99,7 +99,7 @@ record SnapshotSpooler(Route leader, Route localReplica, LongConsumer checkSpace
     }
 
     private static CompletableFuture<KeySpaceResponse> send(
-            Route route, SnapshotStep.Builder step, RequestContext context) {
+            ReplicaRoute route, SnapshotStep.Builder step, RequestContext context) {
         return route.send(KeySpaceRequest.newBuilder().setSnapshotStep(step).build(), context);
     }
 

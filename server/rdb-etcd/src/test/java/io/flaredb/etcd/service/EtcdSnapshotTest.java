@@ -201,7 +201,7 @@ class EtcdSnapshotTest {
         assertHolds(Files.write(directory.resolve("received"), content.toByteArray()), all());
     }
 
-    private Path spool(Route leader) throws Exception {
+    private Path spool(ReplicaRoute leader) throws Exception {
         Path path = Files.createTempFile(directory, null, null);
         try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
             var unused =

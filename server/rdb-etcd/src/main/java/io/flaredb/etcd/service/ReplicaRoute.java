@@ -7,6 +7,6 @@ import java.util.concurrent.CompletableFuture;
 
 /** Sends a request to a replica. */
 @FunctionalInterface
-interface Route {
+interface ReplicaRoute {
     CompletableFuture<KeySpaceResponse> send(KeySpaceRequest request, RequestContext context);
 }
