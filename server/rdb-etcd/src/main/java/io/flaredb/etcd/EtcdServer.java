@@ -86,7 +86,10 @@ public final class EtcdServer implements AutoCloseable {
         terminator = new StreamTerminator(keySpace, store.options().watchLimits().maxWatches());
         watches =
                 new EtcdWatchDispatcher(
-                        keySpace, node.watches().resources(), EtcdWatchLimits.DEFAULT);
+                        keySpace,
+                        node.watches().resources(),
+                        EtcdWatchLimits.DEFAULT,
+                        terminator::hasLostQuorum);
         EtcdKvService kv = new EtcdKvService(keySpace, binder, PageMemory.OF_PROCESS);
         EtcdLeaseService leases = new EtcdLeaseService(keySpace, binder);
         recipes = new RecipeRunner(kv, leases, watches);
@@ -99,13 +102,13 @@ public final class EtcdServer implements AutoCloseable {
                 Stream.of(
                                 kv,
                                 members,
-                                terminator.guard(
-                                        new EtcdMaintenanceService(keySpace, binder, snapshots)),
+                                new EtcdMaintenanceService(keySpace, binder, snapshots),
                                 auth,
-                                terminator.guard(leases),
+                                leases,
                                 new EtcdLockService(recipes),
-                                terminator.guard(new EtcdElectionService(recipes)),
-                                terminator.guard(new EtcdWatchService(watches)))
+                                new EtcdElectionService(recipes),
+                                new EtcdWatchService(watches))
+                        .map(terminator::guard)
                         .map(service ->
                                 store.admission()
                                         .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
@@ -177,6 +180,7 @@ public final class EtcdServer implements AutoCloseable {
             EtcdServerOptions options,
             GatewayLimits gatewayLimits) {
         EtcdServer started = new EtcdServer(store, name, address, options, gatewayLimits);
+        started.terminator.start();
         started.isolate();
         started.keySpace
                 .scheduler()

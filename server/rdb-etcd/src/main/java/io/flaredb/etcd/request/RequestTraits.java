@@ -110,7 +110,9 @@ public final class RequestTraits {
                         && request.getReplayRevision() == 0
                         && branches(request.getTxn())
                                 .allMatch(each -> each.getRequestRange().getSerializable())
-                : request.getRange().getSerializable();
+                : request.getRange().getSerializable()
+                        || request.getState().getSerializable()
+                        || request.getHistory().getSerializable();
     }
 
     /** Returns whether a put, a deletion or a transaction needs no log entry. */

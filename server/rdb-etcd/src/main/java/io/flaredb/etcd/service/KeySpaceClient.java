@@ -33,6 +33,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -352,10 +353,15 @@ public final class KeySpaceClient {
 
     /** Returns whether this store has a replica of the key space that knows a leader. */
     boolean knowsLeader() {
-        return node.regions().stream()
-                .anyMatch(region ->
-                        region.range().contains(namespace.prefix())
-                                && region.state().leader() != null);
+        return replicas().anyMatch(region -> region.state().leader() != null);
+    }
+
+    public boolean hasReplica() {
+        return replicas().findAny().isPresent();
+    }
+
+    private Stream<RegionPeer> replicas() {
+        return node.regions().stream().filter(each -> each.range().contains(namespace.prefix()));
     }
 
     private KeySpaceResponse unwrap(ExtensionResponse envelope) {

@@ -12,12 +12,11 @@ import io.grpc.ServerInterceptor;
 import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import java.time.Duration;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Ends streaming calls when the server stops. It also ends those with the metadata {@code
- * hasleader=true} when the key space has had no reachable leader for three seconds. Either way, the
+ * Probes for a leader of the key space, and rejects or ends the calls with the metadata {@code
+ * hasleader=true} without one. It also ends streaming calls when the server stops. Either way, the
  * client moves to another node. Thread-safe.
  */
 public final class StreamTerminator implements ServerInterceptor, AutoCloseable {
@@ -31,6 +30,9 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     /** Counting probes instead of time keeps a pause of this process from ending streams. */
     private static final int MAX_PROBES_SINCE_SUCCESS = 6;
 
+    /** Unlike in etcd, a healthy cluster moves its leaders. A transfer ends between two probes. */
+    private static final int MAX_PROBES_OF_TRANSFER = 1;
+
     private static final Duration PROBE_INTERVAL = Duration.ofMillis(500);
     private static final RequestContext PROBE = KeySpaceClient.asNode(Duration.ofSeconds(3));
 
@@ -39,7 +41,6 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
     private final StreamRegistry all = new StreamRegistry(STOPPED);
     private final StreamRegistry needingLeader = new StreamRegistry(EtcdError.NO_LEADER.status());
     private final AtomicInteger probesSinceSuccess = new AtomicInteger();
-    private final AtomicBoolean probing = new AtomicBoolean();
     private volatile boolean closed;
 
     public StreamTerminator(KeySpaceClient keySpace, int maxStreams) {
@@ -47,7 +48,12 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         this.keySpace = keySpace;
     }
 
-    /** Returns a service whose streams this object ends. */
+    /** Starts to probe. Call it once. */
+    public void start() {
+        probe();
+    }
+
+    /** Returns a service whose calls this object rejects and ends. */
     public BindableService guard(BindableService service) {
         return () -> ServerInterceptors.intercept(service, this);
     }
@@ -60,13 +66,12 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
             call.close(EtcdError.TOO_MANY_REQUESTS.status(), new Metadata());
             return new ServerCall.Listener<>() {};
         }
-        if (isUnary || !"true".equals(headers.get(HAS_LEADER))) {
+        if (!"true".equals(headers.get(HAS_LEADER))) {
             return all.interceptCall(call, headers, next);
         }
-        if (probing.compareAndSet(false, true)) {
-            keySpace.scheduler().delayedExecutor(PROBE_INTERVAL).execute(this::probe);
-        }
-        if (isLeaderless()) {
+        // Without a replica, a leader that is only slow would look the same.
+        if (hasLostQuorum()
+                || (lacksLeaderAfter(MAX_PROBES_OF_TRANSFER) && keySpace.hasReplica())) {
             call.close(EtcdError.NO_LEADER.status(), new Metadata());
             return new ServerCall.Listener<>() {};
         }
@@ -74,8 +79,13 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
                 call, headers, (inner, same) -> needingLeader.interceptCall(inner, same, next));
     }
 
-    private boolean isLeaderless() {
-        return probesSinceSuccess.get() > MAX_PROBES_SINCE_SUCCESS;
+    /** Returns whether this node has reached no leader for three seconds. */
+    public boolean hasLostQuorum() {
+        return lacksLeaderAfter(MAX_PROBES_SINCE_SUCCESS);
+    }
+
+    private boolean lacksLeaderAfter(int probes) {
+        return probesSinceSuccess.get() > probes && !keySpace.knowsLeader();
     }
 
     private void probe() {
@@ -84,12 +94,12 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         }
         keySpace.scheduler().delayedExecutor(PROBE_INTERVAL).execute(this::probe);
         // A leader that applies a large write serves no reads meanwhile.
-        if ((needingLeader.isEmpty() && !isLeaderless()) || keySpace.knowsLeader()) {
+        if (keySpace.knowsLeader()) {
             probesSinceSuccess.set(0);
             return;
         }
         probesSinceSuccess.incrementAndGet();
-        if (isLeaderless()) {
+        if (hasLostQuorum()) {
             needingLeader.closeOpen();
         }
         var unused =

@@ -25,6 +25,7 @@ import java.util.SequencedSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -61,8 +62,14 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
     private long assembledBytes;
     private long intervalStartNanos;
 
+    /**
+     * @param hasLostQuorum whether to read a replica instead of the leader. It must not block.
+     */
     public EtcdWatchDispatcher(
-            KeySpaceClient keySpace, WatchResources resources, EtcdWatchLimits limits) {
+            KeySpaceClient keySpace,
+            WatchResources resources,
+            EtcdWatchLimits limits,
+            BooleanSupplier hasLostQuorum) {
         this.keySpace = keySpace;
         this.resources = resources;
         this.limits = limits;
@@ -72,7 +79,7 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         this.catchUp = new CatchUpReader<>(resources, this::load);
         this.largeRevisions =
                 new LargeRevisionMemory(limits.maxRevisionBytes(), resources, this::schedule);
-        this.history = new HistoryClient(keySpace, loop, this::onHistoryRead);
+        this.history = new HistoryClient(keySpace, hasLostQuorum, loop, this::onHistoryRead);
         this.feed = new HistoryFeed(history, limits, this::onHistoryRead);
     }
 

@@ -178,7 +178,8 @@ public final class EtcdWatchStream {
             dispatcher.awaitHistory(this);
             return;
         }
-        if (feed.isBehind(state.getRevision())) {
+        // A replica may lack that revision, or have a large write that cannot end.
+        if (feed.isBehind(state.getRevision()) && !dispatcher.history().readsReplica()) {
             dispatcher.awaitHistory(this);
             return;
         }

@@ -124,7 +124,8 @@ class LockAndElectionTest {
                         new EtcdWatchDispatcher(
                                 client,
                                 store.node().watches().resources(),
-                                EtcdWatchLimits.DEFAULT);
+                                EtcdWatchLimits.DEFAULT,
+                                () -> false);
                 var runner =
                         new RecipeRunner(
                                 new EtcdKvService(client, binder, PageMemory.OF_PROCESS),
@@ -235,7 +236,8 @@ class LockAndElectionTest {
         return new EtcdWatchDispatcher(
                 newClient(),
                 keySpace.cluster().store().node().watches().resources(),
-                EtcdWatchLimits.DEFAULT);
+                EtcdWatchLimits.DEFAULT,
+                () -> false);
     }
 
     private static RecipeCall newCall(EtcdWatchDispatcher watches) {

@@ -587,7 +587,9 @@ class EtcdWatchTest {
             admin.auth().createUser("alice", "reader");
             StoreNode node = cluster.store().node();
             var secured = new KeySpaceClient(node, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME));
-            dispatchers.add(new EtcdWatchDispatcher(secured, node.watches().resources(), TINY));
+            dispatchers.add(
+                    new EtcdWatchDispatcher(
+                            secured, node.watches().resources(), TINY, () -> false));
             Client alice = new Client(dispatchers.getLast(), CallerIdentity.user("alice"));
             String denied =
                     "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
@@ -637,7 +639,8 @@ class EtcdWatchTest {
                                         meters.counter("resets"),
                                         meters.counter("reads")),
                                 TaskScheduler.SYSTEM),
-                        limits));
+                        limits,
+                        () -> false));
         return dispatchers.getLast();
     }
 

@@ -205,6 +205,9 @@ public final class CatchUpReader<
         /** Ends the read without a page. The watchers continue to wait unless they are released. */
         public void fail() {
             reading = false;
+            if (waiting.remove(first)) { // the history of another watcher may be readable
+                waiting.add(first);
+            }
         }
     }
 }

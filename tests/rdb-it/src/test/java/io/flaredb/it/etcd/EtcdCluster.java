@@ -1,5 +1,6 @@
 package io.flaredb.it.etcd;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
@@ -114,6 +115,12 @@ final class EtcdCluster implements AutoCloseable {
     void restartAll() {
         nodes.nodes().forEach(Node::kill);
         nodes.startAll();
+    }
+
+    void restartAllBut(Node survivor) {
+        List<Node> lost = nodes.nodes().stream().filter(each -> !each.equals(survivor)).toList();
+        lost.forEach(Node::launch);
+        lost.forEach(each -> assertThat(each.awaitReady()).isEmpty());
     }
 
     void restart(Node node) {

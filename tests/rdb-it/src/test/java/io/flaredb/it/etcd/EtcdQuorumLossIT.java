@@ -2,6 +2,7 @@ package io.flaredb.it.etcd;
 
 import static com.google.protobuf.ByteString.copyFromUtf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.common.collect.Lists;
@@ -13,29 +14,49 @@ import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.SnapshotRequest;
+import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.WatchCancelRequest;
+import io.flaredb.etcd.proto.WatchCreateRequest;
+import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchProgressRequest;
+import io.flaredb.etcd.proto.WatchRequest;
+import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Node;
+import io.grpc.Channel;
+import io.grpc.ClientInterceptors;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.stub.BlockingClientCall;
+import io.grpc.stub.MetadataUtils;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Saves the data of a key space from the last of three nodes. */
+/** Uses a key space through the last of three nodes. */
 @Tag("ci")
 class EtcdQuorumLossIT {
+    private static final String NO_LEADER = "UNAVAILABLE: etcdserver: no leader";
+    private static final WatchRequest CANCEL_FIRST =
+            WatchRequest.newBuilder()
+                    .setCancelRequest(WatchCancelRequest.getDefaultInstance())
+                    .build();
+
     @TempDir Path directory;
 
     @Test
-    void survivorHasItsAcknowledgedWritesDuringALargeWriteAndAfterARestart() throws IOException {
+    void survivorHasItsAcknowledgedWritesDuringALargeWriteAndAfterARestart() throws Exception {
         try (EtcdCluster cluster = new EtcdCluster(directory)) {
             Node survivor = cluster.leader();
             ManagedChannel channel =
@@ -63,10 +84,96 @@ class EtcdQuorumLossIT {
                                         .until(() -> save(channel), unused -> true))
                         .isEqualTo(applied);
                 assertThat(read(channel)).isEqualTo(applied);
+                var watch = WatchGrpc.newBlockingV2Stub(channel).watch();
+                watch.write(create("e" + "x".repeat(10_000) + "0/0", 1));
+                assertThat(next(watch).getCreated()).isTrue();
+                assertThat(next(watch).getEvents(0).getKv().getModRevision()).isEqualTo(2);
+                watch.write(CANCEL_FIRST); // it does not wait for the end of the large write
+                await().until(() -> next(watch).getCanceled());
             } finally {
                 channel.shutdownNow();
             }
         }
+    }
+
+    @Test
+    void survivorRejectsCallsThatRequireALeaderAndServesWatchesUntilTheQuorumReturns()
+            throws Exception {
+        try (EtcdCluster cluster = new EtcdCluster(directory);
+                ClusterObserver members = new ClusterObserver(cluster.addresses())) {
+            Node survivor = cluster.leader();
+            members.select(cluster.indexOf(survivor));
+            members.awaitLeader();
+            Metadata headers = new Metadata();
+            headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
+            Channel requiring =
+                    ClientInterceptors.intercept(
+                            members.channel(), MetadataUtils.newAttachHeadersInterceptor(headers));
+            var kv = KVGrpc.newBlockingStub(members.channel());
+            long first = kv.put(put("k")).getHeader().getRevision();
+            kv.put(put("k"));
+            members.awaitReplication(List.of(0, 1, 2));
+
+            cluster.killAllBut(survivor);
+
+            // Both calls would succeed without the metadata.
+            await().atMost(FlareProcess.DEADLINE)
+                    .untilAsserted(() ->
+                            assertThatThrownBy(() ->
+                                            MaintenanceGrpc.newBlockingStub(requiring)
+                                                    .status(StatusRequest.getDefaultInstance()))
+                                    .hasMessage(NO_LEADER));
+            var local =
+                    RangeRequest.newBuilder()
+                            .setKey(copyFromUtf8("k"))
+                            .setSerializable(true)
+                            .build();
+            assertThatThrownBy(() -> KVGrpc.newBlockingStub(requiring).range(local))
+                    .hasMessage(NO_LEADER);
+
+            var watch = WatchGrpc.newBlockingV2Stub(members.channel()).watch();
+            watch.write(create("k", 0));
+            assertThat(next(watch).getHeader().getRevision()).isEqualTo(first + 1);
+            watch.write(CANCEL_FIRST);
+            assertThat(next(watch).getCanceled()).isTrue();
+            watch.write(create("k", first));
+            assertThat(next(watch).getCreated()).isTrue();
+            assertThat(revisionsOf(next(watch))).containsExactly(first, first + 1);
+            watch.write(
+                    WatchRequest.newBuilder()
+                            .setProgressRequest(WatchProgressRequest.getDefaultInstance())
+                            .build());
+            assertThat(next(watch).getHeader().getRevision()).isEqualTo(first + 1);
+
+            cluster.restartAllBut(survivor);
+
+            members.awaitLeader();
+            kv.put(put("k"));
+            assertThat(revisionsOf(next(watch))).containsExactly(first + 2);
+            await().atMost(FlareProcess.DEADLINE)
+                    .ignoreExceptions()
+                    .until(() -> KVGrpc.newBlockingStub(requiring).range(local).getCount() == 1);
+        }
+    }
+
+    private static WatchRequest create(String key, long startRevision) {
+        return WatchRequest.newBuilder()
+                .setCreateRequest(
+                        WatchCreateRequest.newBuilder()
+                                .setKey(copyFromUtf8(key))
+                                .setStartRevision(startRevision))
+                .build();
+    }
+
+    private static WatchResponse next(BlockingClientCall<?, WatchResponse> call) throws Exception {
+        return Objects.requireNonNull(
+                call.read(FlareProcess.DEADLINE.toSeconds(), TimeUnit.SECONDS));
+    }
+
+    private static List<Long> revisionsOf(WatchResponse response) {
+        return response.getEventsList().stream()
+                .map(each -> each.getKv().getModRevision())
+                .toList();
     }
 
     /** Returns when a put has a later revision than the deletion, which takes about 20 steps. */

@@ -22,6 +22,9 @@ final class CheckedWatcher {
 
     private EtcdModel.Mark requested;
 
+    /** Whether the watch was created without a quorum. */
+    private boolean mayBeStale;
+
     CheckedWatcher(World world, EtcdModel model, WatchCreateRequest request) {
         this.world = world;
         this.model = model;
@@ -37,9 +40,11 @@ final class CheckedWatcher {
         return request.toBuilder().setStartRevision(nextRevision);
     }
 
-    void onCreated(long revision) {
+    void onCreated(long revision, EtcdPort port) {
+        mayBeStale = port.hadOutageSince(requested.nanos());
         require(
-                revision >= requested.state().revision() && revision <= model.state().revision(),
+                (mayBeStale || revision >= requested.state().revision())
+                        && revision <= model.state().revision(),
                 "is created at the revision " + revision);
         if (nextRevision == 0) {
             nextRevision = revision + 1;
@@ -50,15 +55,17 @@ final class CheckedWatcher {
         world.reached("etcd watcher is compacted");
         require(
                 nextRevision < compactRevision
-                        && model.statesSince(requested).stream()
-                                .anyMatch(each -> each.compactRevision() == compactRevision),
+                        && (mayBeStale ? model.allStates() : model.statesSince(requested))
+                                .stream()
+                                        .anyMatch(
+                                                each -> each.compactRevision() == compactRevision),
                 "is cancelled with the compact revision " + compactRevision);
     }
 
     /** The header of a response with events also promises that no earlier event remains. */
     void onEvents(WatchResponse response) {
         require(
-                nextRevision >= requested.state().compactRevision(),
+                mayBeStale || nextRevision >= requested.state().compactRevision(),
                 "receives events although its start was compacted");
         fragments.addAll(response.getEventsList());
         if (response.getFragment()) {

@@ -16,6 +16,7 @@ import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
 import io.flaredb.etcd.service.KeySpaceClient;
 import io.flaredb.etcd.service.PageMemory;
+import io.flaredb.etcd.service.StreamTerminator;
 import io.flaredb.etcd.watch.EtcdWatchDispatcher;
 import io.flaredb.etcd.watch.EtcdWatchLimits;
 import io.flaredb.etcd.watch.EtcdWatchService;
@@ -49,6 +50,7 @@ final class EtcdPort {
     final ScheduledExecutorService loop;
     private final StoreNode node;
     private final Map<String, ServerMethodDefinition<?, ?>> methods = new HashMap<>();
+    private long lastOutageNanos = Long.MIN_VALUE;
 
     /**
      * Starts the services of a store that is up.
@@ -68,9 +70,20 @@ final class EtcdPort {
         var keySpace = new KeySpaceClient(node, NAMESPACE);
         var binder =
                 new CallBinder(() -> loop, new ResponseMemoryBudget(64 << 20), keySpace.limits());
+        var terminator = new StreamTerminator(keySpace, Integer.MAX_VALUE);
+        process.execute(terminator::start);
+        // Long outages are rare, and a watch must survive any change between leader and replica.
+        double falseOutageShare =
+                cluster.world.chance(0.25) ? cluster.world.random().nextDouble() : 0;
         var watches =
                 new EtcdWatchDispatcher(
-                        keySpace, node.watches().resources(), watchLimits(cluster.world));
+                        keySpace,
+                        node.watches().resources(),
+                        watchLimits(cluster.world),
+                        () ->
+                                noteOutage(
+                                        terminator.hasLostQuorum()
+                                                || cluster.world.chance(falseOutageShare)));
         var snapshots =
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), AccessControl.DISABLED.audit());
@@ -96,6 +109,19 @@ final class EtcdPort {
                 // earlier seeds.
                 world.pick(List.of(1L, 1L << 40)),
                 Duration.ofNanos(world.between(100 * MILLISECOND, 5 * SECOND)));
+    }
+
+    private boolean noteOutage(boolean hasLostQuorum) {
+        if (hasLostQuorum) {
+            process.world().reached("etcd watch reads a replica");
+            lastOutageNanos = process.world().nowNanos();
+        }
+        return hasLostQuorum;
+    }
+
+    /** Returns whether the watches have been served without a quorum since a time of the world. */
+    boolean hadOutageSince(long nanos) {
+        return lastOutageNanos >= nanos;
     }
 
     private void isolate() {

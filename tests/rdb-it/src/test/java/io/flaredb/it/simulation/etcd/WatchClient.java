@@ -13,6 +13,7 @@ import io.flaredb.it.simulation.world.World;
 import io.grpc.Status;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
@@ -79,13 +80,14 @@ final class WatchClient {
 
     private final class Connection {
         private final SimulatedCall<WatchRequest, WatchResponse> call;
+        private final EtcdPort port;
         private final String name;
         private final Queue<Creation> creating = new ArrayDeque<>();
         private final Map<Long, CheckedWatcher> byId = new TreeMap<>();
         private final Set<Long> cancelling = new TreeSet<>();
 
-        /** The revisions at which the unanswered progress requests were sent. */
-        private final Queue<Long> progressRequests = new ArrayDeque<>();
+        /** When the unanswered progress requests were sent. */
+        private final Deque<EtcdModel.Mark> progressRequests = new ArrayDeque<>();
 
         /**
          * Whether a progress request needs a response. It has none without watchers, or with a
@@ -97,6 +99,7 @@ final class WatchClient {
         private @Nullable Long fragmented;
 
         Connection(EtcdPort port) {
+            this.port = port;
             name = "watch stream " + world.nextSequence() + " to " + port.process.host();
             call = endpoints.call(port, WatchGrpc.getWatchMethod(), 0, this::onResponse);
             watchers.forEach(this::create);
@@ -119,7 +122,7 @@ final class WatchClient {
             } else if (world.chance(stallShare)) {
                 call.stall(world.between(10 * MILLISECOND, 8 * SECOND));
             } else if (world.chance(0.4)) {
-                progressRequests.add(model.mark().state().revision());
+                progressRequests.add(model.mark());
                 isProgressDue =
                         !byId.isEmpty()
                                 && cancelling.isEmpty()
@@ -180,12 +183,14 @@ final class WatchClient {
                                 && (creation.id() == 0 || creation.id() == id),
                         "rejects or misnames " + creation);
                 byId.put(id, creation.watcher());
-                creation.watcher().onCreated(revision);
+                creation.watcher().onCreated(revision, port);
             } else if (id == ALL_WATCHERS) {
                 // Several requests may share a response, so it covers at least the oldest one.
-                Long requestedAt = progressRequests.poll();
+                EtcdModel.Mark requestedAt = progressRequests.poll();
                 require(
-                        requestedAt != null && revision >= requestedAt,
+                        requestedAt != null
+                                && (revision >= requestedAt.state().revision()
+                                        || port.hadOutageSince(requestedAt.nanos())),
                         "reports stale or unrequested progress");
                 isProgressDue = false;
                 byId.values().forEach(each -> each.onProgress(revision));
@@ -223,7 +228,10 @@ final class WatchClient {
 
         List<String> pending() {
             List<String> pending = new ArrayList<>();
-            if (!creating.isEmpty() || !cancelling.isEmpty() || isProgressDue) {
+            // Without a quorum, a watcher may be ahead of the node, like a future one.
+            boolean lacksProgress =
+                    isProgressDue && !port.hadOutageSince(progressRequests.getLast().nanos());
+            if (!creating.isEmpty() || !cancelling.isEmpty() || lacksProgress) {
                 pending.add(name + " has an unanswered request");
             }
             byId.values().stream()
