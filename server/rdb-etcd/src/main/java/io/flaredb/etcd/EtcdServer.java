@@ -16,6 +16,7 @@ import io.flaredb.etcd.service.EtcdAuthService;
 import io.flaredb.etcd.service.EtcdAuthenticator;
 import io.flaredb.etcd.service.EtcdClusterService;
 import io.flaredb.etcd.service.EtcdKvService;
+import io.flaredb.etcd.service.EtcdLeaderMover;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
@@ -98,11 +99,12 @@ public final class EtcdServer implements AutoCloseable {
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), environment.accessControl().audit());
         auth = new EtcdAuthService(keySpace, binder);
+        var mover = new EtcdLeaderMover(node, keySpace, environment.accessControl().audit());
         List<BindableService> services =
                 Stream.of(
                                 kv,
                                 members,
-                                new EtcdMaintenanceService(keySpace, binder, snapshots),
+                                new EtcdMaintenanceService(keySpace, binder, snapshots, mover),
                                 auth,
                                 leases,
                                 new EtcdLockService(recipes),

@@ -23,8 +23,8 @@ final class EtcdCallMetrics implements RpcMetrics.CallObserver {
                     .mapToObj(Duration::ofMillis)
                     .toArray(Duration[]::new);
 
-    /** These unary calls wait for other clients, which must not raise the alert for slow calls. */
-    private static final Set<String> WAITING_METHODS = Set.of("Lock", "Campaign");
+    /** These calls wait for other clients or hash a password, which must not raise an alert. */
+    private static final Set<String> SLOW_METHODS = Set.of("Lock", "Campaign", "Authenticate");
 
     private final MeterRegistry registry;
     private final Map<String, MethodMeters> methods = new ConcurrentHashMap<>();
@@ -103,9 +103,9 @@ final class EtcdCallMetrics implements RpcMetrics.CallObserver {
                         .description("Calls that have started")
                         .tags(tags)
                         .register(registry),
-                type.equals("unary") && !WAITING_METHODS.contains(name)
+                type.equals("unary") && !SLOW_METHODS.contains(name)
                         ? Timer.builder("grpc.server.handling")
-                                .description("Unary calls, except those that wait for a lock")
+                                .description("Unary calls, except those that are slow by design")
                                 .tags(tags)
                                 .serviceLevelObjectives(BUCKETS)
                                 .register(registry)

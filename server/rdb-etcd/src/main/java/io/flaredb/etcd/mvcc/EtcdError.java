@@ -36,6 +36,8 @@ public enum EtcdError {
     PERMISSION_NOT_GIVEN(Status.INVALID_ARGUMENT, "permission not given"),
     PERMISSION_NOT_GRANTED(Status.FAILED_PRECONDITION, "permission is not granted to the role"),
     NO_LEADER(Status.UNAVAILABLE, "no leader"),
+    NOT_LEADER(Status.FAILED_PRECONDITION, "not leader"),
+    BAD_LEADER_TRANSFEREE(Status.FAILED_PRECONDITION, "bad leader transferee"),
     TIMED_OUT(Status.UNAVAILABLE, "request timed out"),
     TOO_MANY_REQUESTS(Status.RESOURCE_EXHAUSTED, "too many requests"),
     NO_SPACE(Status.RESOURCE_EXHAUSTED, "mvcc: database space exceeded");

@@ -36,12 +36,17 @@ public final class EtcdMaintenanceService implements BindableService {
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
     private final EtcdSnapshotSender snapshots;
+    private final EtcdLeaderMover mover;
 
     public EtcdMaintenanceService(
-            KeySpaceClient keySpace, CallBinder binder, EtcdSnapshotSender snapshots) {
+            KeySpaceClient keySpace,
+            CallBinder binder,
+            EtcdSnapshotSender snapshots,
+            EtcdLeaderMover mover) {
         this.keySpace = keySpace;
         this.binder = binder;
         this.snapshots = snapshots;
+        this.mover = mover;
     }
 
     @Override
@@ -52,6 +57,7 @@ public final class EtcdMaintenanceService implements BindableService {
                         .addMethod(MaintenanceGrpc.getAlarmMethod(), binder.unary(this::alarm))
                         .addMethod(MaintenanceGrpc.getHashMethod(), binder.unary(this::hash))
                         .addMethod(MaintenanceGrpc.getHashKVMethod(), binder.unary(this::hashKv))
+                        .addMethod(MaintenanceGrpc.getMoveLeaderMethod(), binder.unary(mover::move))
                         .addMethod(
                                 MaintenanceGrpc.getSnapshotMethod(),
                                 ServerCalls.asyncServerStreamingCall(snapshots))
@@ -62,8 +68,6 @@ public final class EtcdMaintenanceService implements BindableService {
                                                 .thenApply(unused2 ->
                                                         DefragmentResponse.getDefaultInstance()))),
                 Map.of(
-                        MaintenanceGrpc.getMoveLeaderMethod(),
-                        "use 'flaredb region transfer-leader'",
                         MaintenanceGrpc.getDowngradeMethod(),
                         "'flaredb store list' shows the versions of the nodes"));
     }

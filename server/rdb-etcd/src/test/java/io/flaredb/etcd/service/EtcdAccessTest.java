@@ -43,6 +43,7 @@ import io.flaredb.etcd.proto.LockGrpc;
 import io.flaredb.etcd.proto.LockRequest;
 import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.MemberListRequest;
+import io.flaredb.etcd.proto.MoveLeaderRequest;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.SnapshotRequest;
@@ -275,6 +276,35 @@ class EtcdAccessTest {
                 .filteredOn(each -> each.contains("operation=EtcdSnapshot"))
                 .map(each -> each.replaceAll(".*event=(\\w+) user=(\\S+) .*", "$1 $2"))
                 .containsExactly("denied alice", "admin_started " + user, "admin_finished " + user);
+    }
+
+    @Test
+    void moveLeaderNeedsAnAdministratorAndIsAudited() {
+        var request =
+                MoveLeaderRequest.newBuilder()
+                        .setTargetID(space.cluster().store().node().identity().storeId())
+                        .build();
+        admin.auth().createUser("mover", "app"); // the log limits the denials of each user
+        var user =
+                MaintenanceGrpc.newBlockingStub(
+                        connect(false, ca.client("mover").channelCredentials()));
+        var root =
+                MaintenanceGrpc.newBlockingStub(
+                        connect(false, ca.client("root").channelCredentials()));
+        List<String> entries = new CopyOnWriteArrayList<>();
+        Logger audit = Logger.getLogger(AuditLog.LOGGER);
+        audit.setFilter(entry -> entries.add(entry.getMessage()));
+        try {
+            assertDenied(() -> user.moveLeader(request));
+            root.moveLeader(request);
+        } finally {
+            audit.setFilter(null);
+        }
+
+        assertThat(entries)
+                .filteredOn(each -> each.contains("operation=EtcdMoveLeader"))
+                .map(each -> each.replaceAll(".*event=(\\w+) user=(\\S+) .*", "$1 $2"))
+                .containsExactly("denied mover", "admin_started root", "admin_finished root");
     }
 
     @ParameterizedTest

@@ -156,9 +156,9 @@ class MaintenanceTest {
 
     @Test
     void methodsThatAreNotOfferedNameTheCommand() {
-        assertThatThrownBy(() -> maintenance.moveLeader(ANY))
-                .hasMessage(
-                        "UNIMPLEMENTED: flaredb: MoveLeader is not offered; use 'flaredb region transfer-leader'");
+        assertThatThrownBy(() -> maintenance.downgrade(ANY))
+                .hasMessageStartingWith(
+                        "UNIMPLEMENTED: flaredb: Downgrade is not offered; 'flaredb store list'");
     }
 
     @Test

@@ -11,6 +11,7 @@ import io.flaredb.etcd.proto.Retention;
 import io.flaredb.etcd.service.AutoCompactor;
 import io.flaredb.etcd.service.CallBinder;
 import io.flaredb.etcd.service.EtcdKvService;
+import io.flaredb.etcd.service.EtcdLeaderMover;
 import io.flaredb.etcd.service.EtcdLeaseService;
 import io.flaredb.etcd.service.EtcdMaintenanceService;
 import io.flaredb.etcd.service.EtcdSnapshotSender;
@@ -87,11 +88,12 @@ final class EtcdPort {
         var snapshots =
                 new EtcdSnapshotSender(
                         keySpace, node.engine().replicas(), AccessControl.DISABLED.audit());
+        var mover = new EtcdLeaderMover(node, keySpace, AccessControl.DISABLED.audit());
         Stream.of(
                         new EtcdKvService(keySpace, binder, new PageMemory(1 << 10)),
                         new EtcdLeaseService(keySpace, binder),
                         new EtcdWatchService(watches),
-                        new EtcdMaintenanceService(keySpace, binder, snapshots))
+                        new EtcdMaintenanceService(keySpace, binder, snapshots, mover))
                 .flatMap(service -> service.bindService().getMethods().stream())
                 .forEach(method ->
                         methods.put(method.getMethodDescriptor().getFullMethodName(), method));

@@ -1,0 +1,79 @@
+package io.flaredb.etcd.service;
+
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
+import io.flaredb.etcd.proto.MoveLeaderRequest;
+import io.flaredb.etcd.proto.MoveLeaderResponse;
+import io.flaredb.net.flow.Futures;
+import io.flaredb.proto.kv.RegionError;
+import io.flaredb.rpc.auth.AuditLog;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
+import io.grpc.Status;
+import java.util.concurrent.CompletableFuture;
+
+/** Serves {@code Maintenance.MoveLeader}. As in etcd, only the leader accepts it. Thread-safe. */
+public record EtcdLeaderMover(StoreNode node, KeySpaceClient keySpace, AuditLog audit) {
+    private static final String OPERATION = "EtcdMoveLeader";
+
+    CompletableFuture<MoveLeaderResponse> move(MoveLeaderRequest request, RequestContext context) {
+        CallerIdentity caller = context.caller();
+        long target = request.getTargetID();
+        String arguments =
+                "key_space=%s target=%s"
+                        .formatted(keySpace.namespace().name(), Long.toUnsignedString(target));
+        return keySpace.requireAdmin(OPERATION, context)
+                .thenCompose(unused -> {
+                    audit.started(caller, OPERATION, arguments);
+                    return Futures.started(() -> transferTo(target))
+                            .whenComplete((unused2, error) ->
+                                    audit.finished(
+                                            caller,
+                                            OPERATION,
+                                            arguments,
+                                            error == null
+                                                    ? Status.OK
+                                                    : Status.fromThrowable(error)));
+                });
+    }
+
+    private CompletableFuture<MoveLeaderResponse> transferTo(long storeId) {
+        RegionPeer replica = keySpace.replica();
+        if (replica == null || !replica.isLeader()) {
+            throw EtcdError.NOT_LEADER.exception();
+        }
+        if (replica.committedVoters().stream().noneMatch(voter -> voter.storeId() == storeId)) {
+            throw EtcdError.BAD_LEADER_TRANSFEREE.exception();
+        }
+        if (storeId == replica.self().getStoreId()) {
+            return CompletableFuture.completedFuture(MoveLeaderResponse.getDefaultInstance());
+        }
+        if (!replica.range().startInclusive().equals(keySpace.namespace().prefix())) {
+            throw rejection("the key space has no region of its own yet; retry later");
+        }
+        return Futures.started(() ->
+                        node.confChanges()
+                                .transferLeader(replica, storeId)
+                                .thenApply(unused -> MoveLeaderResponse.getDefaultInstance()))
+                .exceptionally(error -> {
+                    throw translate(error);
+                });
+    }
+
+    private static EtcdException translate(Throwable failure) {
+        RegionError error = RequestFailure.regionErrorOf(failure);
+        if (error == null) {
+            return rejection(RequestFailure.of(failure).message());
+        }
+        return error.hasNotLeader()
+                ? EtcdError.NOT_LEADER.exception()
+                : rejection("another change of the key space's region is in progress; retry later");
+    }
+
+    private static EtcdException rejection(String reason) {
+        return new EtcdException(Status.FAILED_PRECONDITION.withDescription("flaredb: " + reason));
+    }
+}
