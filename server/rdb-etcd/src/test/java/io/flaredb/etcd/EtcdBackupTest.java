@@ -10,6 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
@@ -22,14 +23,19 @@ import io.flaredb.client.backup.BackupInfo;
 import io.flaredb.client.backup.BackupOptions;
 import io.flaredb.client.backup.BackupProgress;
 import io.flaredb.client.backup.RestoreOptions;
+import io.flaredb.etcd.apply.EtcdStateMachine;
+import io.flaredb.etcd.auth.Passwords;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.KeySpaceState;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.User;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.StoreOptions;
@@ -146,6 +152,66 @@ class EtcdBackupTest {
         assertThat(target.write("b", "", 0)).isEqualTo(restored + 1);
         assertThatThrownBy(() -> target.db.backups().restore(root.resolve("full")))
                 .hasMessageContaining("holds data");
+    }
+
+    @Test
+    void restoredUsersApplyToAPortThatWasOpenAndNeverReplaceOtherUsers() throws Exception {
+        Node source = start();
+        TestCaller old = new TestCaller(source.etcd.channel());
+        old.addUser("root");
+        old.addOwnerOfPrefix("app");
+        source.write("app/a", "secret", 0);
+        old.enableAuth();
+        String oldToken = old.logIn("app");
+        source.db.backups().create(root.resolve("backup"));
+        Node target = start();
+        TestCaller anonymous = new TestCaller(target.etcd.channel());
+        var watch = anonymous.watch("app/a");
+        assertThat(watch.read().getCreated()).isTrue();
+
+        target.db.backups().restore(root.resolve("backup"));
+
+        assertThatThrownBy(() -> anonymous.kv().range(get("app/a").setSerializable(true).build()))
+                .hasMessage(TestCaller.NO_USER);
+        assertThatThrownBy(() -> anonymous.withToken(oldToken).put("app/a"))
+                .hasMessage(TestCaller.INVALID_TOKEN);
+        TestCaller app = anonymous.as("app");
+        assertThatThrownBy(() -> app.put("other")).hasMessage(TestCaller.DENIED);
+        var unused = app.put("app/a");
+        TestCaller.assertEndsWithoutEvents(watch);
+
+        Node other = start();
+        TestCaller owner = new TestCaller(other.etcd.channel());
+        owner.addUser("root");
+        owner.enableAuth();
+        assertThatThrownBy(() -> other.db.backups().restore(root.resolve("backup")))
+                .hasMessageContaining("holds data");
+        assertThatThrownBy(() -> owner.logIn("app")).hasMessage(TestCaller.AUTH_FAILED);
+        assertThat(owner.logIn("root")).isNotEmpty();
+    }
+
+    @Test
+    void aRestoreRejectsAnInvalidPolicyAndContradictingCounters() {
+        var root = User.newBuilder().setName("root").addRoles("root");
+        var enabled = AuthPolicy.newBuilder().setEnabled(true).addUsers(root).build();
+        var counters = KeySpaceState.newBuilder().setPolicyNumber(1).build();
+        for (Message invalid :
+                List.of(
+                        enabled,
+                        enabled.toBuilder().clearUsers().setTokenKey(Passwords.newKey()).build(),
+                        AuthPolicy.newBuilder().addUsers(root).addUsers(root).build(),
+                        counters.toBuilder().setRevocationNumber(2).build(),
+                        counters.toBuilder().setAuthEnabled(true).build())) {
+            Bytes key = invalid instanceof AuthPolicy ? LAYOUT.policy() : LAYOUT.state();
+            assertThatThrownBy(() ->
+                            new EtcdStateMachine()
+                                    .restoredValue(
+                                            LAYOUT.namespace(),
+                                            key,
+                                            Bytes.wrap(invalid.toByteArray())))
+                    .as("%s", invalid)
+                    .hasMessageContaining("the backup has an invalid record");
+        }
     }
 
     @Test

@@ -1,6 +1,7 @@
 package io.flaredb.etcd;
 
 import static com.google.protobuf.ByteString.copyFromUtf8;
+import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.etcd.proto.AuthDisableRequest;
 import io.flaredb.etcd.proto.AuthEnableRequest;
@@ -146,5 +147,17 @@ public record TestCaller(Channel channel) {
                         .setCreateRequest(WatchCreateRequest.newBuilder().setKey(copyFromUtf8(key)))
                         .build());
         return watch;
+    }
+
+    /** Asserts that an anonymous watch is cancelled, or must log in. */
+    public static void assertEndsWithoutEvents(BlockingClientCall<?, WatchResponse> watch)
+            throws InterruptedException {
+        try {
+            WatchResponse response = watch.read();
+            assertThat(response.getEventsList()).isEmpty();
+            assertThat(response.getCanceled()).isTrue();
+        } catch (StatusException e) {
+            assertThat(e).hasMessage("UNAVAILABLE: etcdserver: user name is empty");
+        }
     }
 }

@@ -12,7 +12,7 @@ import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.migration.EtcdImporter;
-import io.flaredb.etcd.migration.ImportSource;
+import io.flaredb.etcd.migration.SnapshotFileSource;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
@@ -33,7 +33,10 @@ public final class EtcdCommand extends CommandGroup {
             long keys,
             long dataBytes,
             long leases,
-            long endedLeases) {}
+            long endedLeases,
+            int users,
+            int roles,
+            boolean authEnabled) {}
 
     @Command(
             name = "import",
@@ -55,7 +58,7 @@ public final class EtcdCommand extends CommandGroup {
                 names = "--lease-owner",
                 paramLabel = "USER",
                 description =
-                        "The FlareDB user that may renew the imported leases. Default: only administrators.")
+                        "The FlareDB user that may renew the imported leases. Default: only administrators and the key space's users.")
         private String leaseOwner = "";
 
         @Override
@@ -68,7 +71,7 @@ public final class EtcdCommand extends CommandGroup {
                         spec.commandLine(), "--key-space: " + e.getMessage(), e);
             }
             EtcdImporter.Summary summary;
-            try (ImportSource source = from.open(options.timeout(defaultTimeout()));
+            try (SnapshotFileSource source = from.open(options.timeout(defaultTimeout()));
                     PassBars bars = new PassBars(options.environment())) {
                 summary = EtcdImporter.run(source, db, namespace, leaseOwner, bars);
             }
@@ -86,20 +89,26 @@ public final class EtcdCommand extends CommandGroup {
                                 summary.keys(),
                                 summary.dataBytes(),
                                 summary.leases(),
-                                summary.endedLeases()));
+                                summary.endedLeases(),
+                                summary.users(),
+                                summary.roles(),
+                                summary.isAuthEnabled()));
                 return;
             }
             output.line(
-                    "imported and verified revision %d into the %s: %d keys, %s, %d leases"
+                    "imported and verified revision %d into the %s: %d keys, %s, %d leases, %d users, %d roles; authentication is %s"
                             .formatted(
                                     summary.revision(),
                                     namespace,
                                     summary.keys(),
                                     Table.size(summary.dataBytes()),
-                                    summary.leases()));
+                                    summary.leases(),
+                                    summary.users(),
+                                    summary.roles(),
+                                    summary.isAuthEnabled() ? "enabled" : "disabled"));
             if (summary.endedLeases() > 0) {
                 output.line(
-                        "leases that ended at the source meanwhile, and whose keys expire now: "
+                        "leases that the source lacks, and whose keys expire now: "
                                 + summary.endedLeases());
             }
         }

@@ -3,7 +3,6 @@ package io.flaredb.cli.etcd;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.etcd.migration.EtcdSource;
-import io.flaredb.etcd.migration.ImportSource;
 import io.flaredb.etcd.migration.SnapshotFileSource;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.net.tls.TlsFileException;
@@ -61,13 +60,13 @@ final class EtcdSourceOptions {
             names = "--from-user",
             paramLabel = "NAME",
             description =
-                    "A user of the source that can read all keys. The environment variable "
+                    "A user of the source with the role root. The environment variable "
                             + PASSWORD_VARIABLE
                             + " has the password.")
     private @Nullable String user;
 
-    /** Returns the source, or throws a {@link ParameterException}. */
-    ImportSource open(Duration timeout) {
+    /** Opens or downloads the snapshot. Invalid options cause a {@link ParameterException}. */
+    SnapshotFileSource open(Duration timeout) {
         try {
             if (isFile()) {
                 if (ca != null || certificate != null || key != null || user != null) {
@@ -76,11 +75,14 @@ final class EtcdSourceOptions {
                 }
                 return new SnapshotFileSource(Path.of(url));
             }
-            return new EtcdSource(
-                    HostAndPort.parseReachable(url.replaceAll("^https?://|/$", "")),
-                    credentials(),
-                    login(),
-                    timeout);
+            try (var source =
+                    new EtcdSource(
+                            HostAndPort.parseReachable(url.replaceAll("^https?://|/$", "")),
+                            credentials(),
+                            login(),
+                            timeout)) {
+                return source.download();
+            }
         } catch (IllegalArgumentException | TlsFileException e) {
             throw new ParameterException(mixee.commandLine(), "--from: " + e.getMessage(), e);
         }

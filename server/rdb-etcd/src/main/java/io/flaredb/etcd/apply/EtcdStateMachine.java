@@ -3,6 +3,7 @@ package io.flaredb.etcd.apply;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
+import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.ByteLimit;
 import io.flaredb.etcd.mvcc.EtcdException;
@@ -12,6 +13,7 @@ import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
 import io.flaredb.etcd.mvcc.ResponseEntries;
 import io.flaredb.etcd.mvcc.TxnRunner;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
@@ -53,8 +55,16 @@ public final class EtcdStateMachine implements StateMachineExtension {
         KeySpaceLayout layout = new KeySpaceLayout(namespace);
         try {
             layout.checkRecord(key, value);
+            if (key.equals(layout.policy())) {
+                PolicyValidator.check(
+                        Payloads.parse(
+                                AuthPolicy.parser(),
+                                UnsafeByteOperations.unsafeWrap(value.unsafeArray())),
+                        PolicyValidator.MAX_STORED_BYTES);
+            }
             if (layout.isState(key)) {
                 KeySpaceState state = MvccReader.parseState(value.unsafeArray());
+                PolicyValidator.checkCounters(state);
                 return Bytes.wrap(
                         state.toBuilder()
                                 .setSweepDeadlineMs(1)

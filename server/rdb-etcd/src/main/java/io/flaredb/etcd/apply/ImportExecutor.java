@@ -32,7 +32,11 @@ record ImportExecutor(KeySpaceUpdate update) {
             case BEGIN -> begin(step);
             case LEASES -> putLeases(step.getLeases());
             case KEYS -> putKeys(step.getKeys());
-            case FINISH -> state.setImportId(0);
+            case FINISH -> {
+                // No earlier step has a policy, so starting over cannot repeat a policy number.
+                new PolicyExecutor(update).store(step.getFinish());
+                state.setImportId(0);
+            }
             case STEP_NOT_SET -> throw new IllegalArgumentException("the import has no step");
         }
         return state.build();
@@ -42,7 +46,7 @@ record ImportExecutor(KeySpaceUpdate update) {
         KeySpaceState.Builder state = update.state();
         if (state.getImportId() == 0 && !update.reader().isUntouched()) {
             throw rejected(
-                    "the %s holds data or history; import into a new key space"
+                    "the %s holds data or history, or has had leases, users or roles; import into a new key space, because the import also copies the users"
                             .formatted(update.reader().layout().namespace()));
         }
         long versionBase = state.getVersionBase(); // only a later increase moves the revision

@@ -2,6 +2,7 @@ package io.flaredb.etcd.apply;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.etcd.auth.Policy;
+import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
@@ -22,22 +23,14 @@ import java.util.TreeMap;
 
 /** Executes one change of the users and roles of a key space, with etcd's rules. */
 final class PolicyExecutor {
-    private static final int MAX_NAME_BYTES = 512;
-
-    /** A policy is one record, and one response between nodes. */
-    private static final int MAX_POLICY_BYTES = 2 << 20;
-
-    private static final int MARGIN_BYTES = 512 << 10;
     private static final Comparator<ByteString> BYTE_ORDER =
             ByteString.unsignedLexicographicalComparator();
-    private static final Comparator<String> NAME_ORDER =
-            Comparator.comparing(ByteString::copyFromUtf8, BYTE_ORDER);
 
     private final KeySpaceUpdate update;
     private final AuthPolicy before;
     private final AuthPolicy.Builder policy;
-    private final NavigableMap<String, User> users = new TreeMap<>(NAME_ORDER);
-    private final NavigableMap<String, Role> roles = new TreeMap<>(NAME_ORDER);
+    private final NavigableMap<String, User> users = new TreeMap<>(PolicyValidator.NAME_ORDER);
+    private final NavigableMap<String, Role> roles = new TreeMap<>(PolicyValidator.NAME_ORDER);
     private final long number;
     private boolean withdrawsAccess = true;
 
@@ -68,12 +61,18 @@ final class PolicyExecutor {
     }
 
     private void save() {
-        AuthPolicy after = policy.addAllUsers(users.values()).addAllRoles(roles.values()).build();
-        // The margin lets the counters grow, so that access can always be withdrawn.
-        if (after.getSerializedSize() > MAX_POLICY_BYTES + (withdrawsAccess ? MARGIN_BYTES : 0)) {
+        store(policy.addAllUsers(users.values()).addAllRoles(roles.values()).build());
+    }
+
+    /** Replaces the whole policy with a valid one. */
+    void store(AuthPolicy after) {
+        if (after.getSerializedSize()
+                > (withdrawsAccess
+                        ? PolicyValidator.MAX_STORED_BYTES
+                        : PolicyValidator.MAX_BYTES)) {
             throw EtcdException.limitExceeded(
                     "the users and roles would have %d bytes; the maximum is %d"
-                            .formatted(after.getSerializedSize(), MAX_POLICY_BYTES));
+                            .formatted(after.getSerializedSize(), PolicyValidator.MAX_BYTES));
         }
         update.writer().putPolicy(after);
         update.state().setPolicyNumber(number).setAuthEnabled(after.getEnabled());
@@ -130,7 +129,9 @@ final class PolicyExecutor {
         require(role.equals(Policy.ROOT) || roles.containsKey(role), EtcdError.ROLE_NOT_FOUND);
         if (!user.getRolesList().contains(role)) {
             List<String> granted =
-                    user.addRoles(role).getRolesList().stream().sorted(NAME_ORDER).toList();
+                    user.addRoles(role).getRolesList().stream()
+                            .sorted(PolicyValidator.NAME_ORDER)
+                            .toList();
             users.put(user.getName(), user.clearRoles().addAllRoles(granted).build());
             withdrawsAccess = false;
             save();
@@ -223,10 +224,10 @@ final class PolicyExecutor {
     private static void checkName(String name, EtcdError ifEmpty) {
         require(!name.isEmpty(), ifEmpty);
         int sizeBytes = ByteString.copyFromUtf8(name).size();
-        if (sizeBytes > MAX_NAME_BYTES) {
+        if (sizeBytes > PolicyValidator.MAX_NAME_BYTES) {
             throw EtcdException.limitExceeded(
                     "the name has %d bytes; the maximum is %d"
-                            .formatted(sizeBytes, MAX_NAME_BYTES));
+                            .formatted(sizeBytes, PolicyValidator.MAX_NAME_BYTES));
         }
     }
 

@@ -30,7 +30,8 @@ public final class Passwords {
     /** The default of etcd. A hash takes about 70 ms, and each step doubles that. */
     private static final int COST = 10;
 
-    private static final int MAX_COST = 15;
+    static final int MAX_COST = 15;
+    static final int KEY_BYTES = 32;
     private static final int MAX_PASSWORD_BYTES = 72;
     private static final int SALT_BYTES = 16;
     private static final int MAX_WAITING = 1_024;
@@ -75,9 +76,15 @@ public final class Passwords {
 
     /** Returns a random key of 256 bits. */
     public static ByteString newKey() {
-        byte[] key = new byte[32];
+        byte[] key = new byte[KEY_BYTES];
         RANDOM.nextBytes(key);
         return ByteString.copyFrom(key);
+    }
+
+    /** Returns the cost of a bcrypt hash, or 0 if it is malformed. */
+    static int costOf(ByteString hash) {
+        Matcher parts = HASH.matcher(hash.toStringUtf8());
+        return parts.matches() ? Integer.parseInt(parts.group(1)) : 0;
     }
 
     /** Hashes a new password. Fails with {@link EtcdException} if too many calls are waiting. */
@@ -97,14 +104,14 @@ public final class Passwords {
     /** Checks a password, of which bcrypt uses only the start. Fails like {@link #hash}. */
     public CompletableFuture<Boolean> matches(
             ByteString password, ByteString hash, RequestContext call) {
-        Matcher parts = HASH.matcher(hash.toStringUtf8());
-        if (!parts.matches()) {
+        int cost = costOf(hash);
+        if (cost == 0) {
             return CompletableFuture.completedFuture(false);
         }
-        if (Integer.parseInt(parts.group(1)) > MAX_COST) {
+        if (cost > MAX_COST) {
             throw EtcdException.limitExceeded(
-                    "the password's hash has the bcrypt cost %s; the maximum is %d, so change the password"
-                            .formatted(parts.group(1), MAX_COST));
+                    "the password's hash has the bcrypt cost %d; the maximum is %d, so change the password"
+                            .formatted(cost, MAX_COST));
         }
         byte[] used =
                 password.substring(0, Math.min(password.size(), MAX_PASSWORD_BYTES)).toByteArray();
@@ -114,7 +121,7 @@ public final class Passwords {
                 () -> {
                     // An earlier call in the queue may have had the same password.
                     if (verified.getIfPresent(login) == null
-                            && !OpenBSDBCrypt.checkPassword(parts.group(), used)) {
+                            && !OpenBSDBCrypt.checkPassword(hash.toStringUtf8(), used)) {
                         return false;
                     }
                     verified.put(login, true);

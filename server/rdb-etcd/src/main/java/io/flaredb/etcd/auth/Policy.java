@@ -42,7 +42,10 @@ public final class Policy {
     private static RangeSet<Bytes> keysOf(Role role, Permission.Type type) {
         RangeSet<Bytes> keys = TreeRangeSet.create();
         for (Permission each : role.getKeyPermissionList()) {
-            if (each.getPermType() == type || each.getPermType() == Permission.Type.READWRITE) {
+            // Older etcds have stored permissions with an empty key, which allow nothing.
+            if (!each.getKey().isEmpty()
+                    && (each.getPermType() == type
+                            || each.getPermType() == Permission.Type.READWRITE)) {
                 keys.add(
                         KeySpaceLayout.intervalOf(
                                 KeySpaceLayout.rangeOf(each.getKey(), each.getRangeEnd())));

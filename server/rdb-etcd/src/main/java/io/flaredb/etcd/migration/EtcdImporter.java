@@ -11,6 +11,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.factory.ExtensionClient;
 import io.flaredb.etcd.mvcc.Payloads;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
 import io.flaredb.etcd.proto.ImportedLeases;
@@ -24,7 +25,7 @@ import java.util.Iterator;
 import java.util.List;
 
 /**
- * Copies an etcd at one revision into an untouched key space, and compares the two before the key
+ * Copies a snapshot of an etcd into an untouched key space, and compares the two before the key
  * space serves. Not thread-safe.
  */
 public final class EtcdImporter {
@@ -49,23 +50,29 @@ public final class EtcdImporter {
      * A finished import.
      *
      * @param dataBytes the size of the keys and values
-     * @param endedLeases the leases that had keys at the revision, but ended before they were read
+     * @param endedLeases the leases to which keys refer, but which the snapshot lacks
      */
     public record Summary(
-            long revision, long keys, long dataBytes, long leases, long endedLeases) {}
+            long revision,
+            long keys,
+            long dataBytes,
+            long leases,
+            long endedLeases,
+            int users,
+            int roles,
+            boolean isAuthEnabled) {}
 
-    private final ImportSource source;
+    private final SnapshotFileSource source;
     private final ImportTarget target;
     private final long totalKeys;
     private final Progress progress;
     private int copiedKeys;
     private long dataBytes;
 
-    private EtcdImporter(
-            ImportSource source, ImportTarget target, long totalKeys, Progress progress) {
+    private EtcdImporter(SnapshotFileSource source, ImportTarget target, Progress progress) {
         this.source = source;
         this.target = target;
-        this.totalKeys = totalKeys;
+        this.totalKeys = source.keyCount();
         this.progress = progress;
     }
 
@@ -77,24 +84,20 @@ public final class EtcdImporter {
      * @throws FlareDbException if the source or the cluster fails, or the key space is in use
      */
     public static Summary run(
-            ImportSource source,
+            SnapshotFileSource source,
             FlareDb db,
             Namespace keySpace,
             String leaseOwner,
             Progress progress) {
-        ImportSource.Extent extent = source.extent();
         var target =
                 new ImportTarget(
                         ExtensionClient.of(db),
                         keySpace,
                         new SecureRandom().nextLong(1, Long.MAX_VALUE),
-                        extent.revision());
-        Iterable<LeaseGrantRequest> leases =
-                source.leases(); // after the revision, so that none is too new
+                        source.revision());
         target.send(ImportStep.newBuilder().setBegin(true));
         try {
-            return new EtcdImporter(source, target, extent.keys(), progress)
-                    .complete(leases, leaseOwner);
+            return new EtcdImporter(source, target, progress).complete(leaseOwner);
         } catch (UnavailableException e) {
             throw new UnavailableException(unfinished(e, keySpace), e);
         } catch (RequestRejectedException | SnapshotFileException e) {
@@ -107,7 +110,8 @@ public final class EtcdImporter {
                 .formatted(cause.getMessage(), keySpace);
     }
 
-    private Summary complete(Iterable<LeaseGrantRequest> leases, String owner) {
+    private Summary complete(String owner) {
+        Iterable<LeaseGrantRequest> leases = source.leases();
         for (List<LeaseGrantRequest> group : Iterables.partition(leases, STEP_ENTRIES)) {
             target.send(
                     ImportStep.newBuilder()
@@ -119,21 +123,25 @@ public final class EtcdImporter {
         copyKeys();
         verifyLeases(leases);
         verifyKeys();
-        KeySpaceState state = target.send(ImportStep.newBuilder().setFinish(true));
+        AuthPolicy policy = source.policy();
+        KeySpaceState state = target.send(ImportStep.newBuilder().setFinish(policy));
         int leaseCount = Iterables.size(leases);
         return new Summary(
                 target.revision(),
                 copiedKeys,
                 dataBytes,
                 leaseCount,
-                state.getLeaseCount() - leaseCount);
+                state.getLeaseCount() - leaseCount,
+                policy.getUsersCount(),
+                policy.getRolesCount(),
+                state.getAuthEnabled());
     }
 
     private void copyKeys() {
         List<KeyValue> batch = new ArrayList<>();
         long batchBytes = 0;
         progress.onProgress(Pass.COPY, 0, totalKeys);
-        for (Iterator<KeyValue> keys = source.keys(target.revision()); keys.hasNext(); ) {
+        for (Iterator<KeyValue> keys = source.keys(); keys.hasNext(); ) {
             KeyValue entry = keys.next();
             int sizeBytes = checkedSizeOf(entry);
             if (batchBytes + sizeBytes > STEP_BYTES || batch.size() == STEP_ENTRIES) {
@@ -172,7 +180,6 @@ public final class EtcdImporter {
         }
     }
 
-    /** Leases have no revisions, so the source cannot be read again. */
     private void verifyLeases(Iterable<LeaseGrantRequest> leases) {
         for (List<LeaseGrantRequest> group : Iterables.partition(leases, STEP_ENTRIES)) {
             if (!target.ttls(Lists.transform(group, LeaseGrantRequest::getID))
@@ -186,7 +193,7 @@ public final class EtcdImporter {
     private void verifyKeys() {
         Iterator<KeyValue> copies = target.keys();
         long verified = 0;
-        for (Iterator<KeyValue> originals = source.keys(target.revision()); originals.hasNext(); ) {
+        for (Iterator<KeyValue> originals = source.keys(); originals.hasNext(); ) {
             KeyValue original = originals.next();
             if (!copies.hasNext() || !copies.next().equals(original)) {
                 throw new RequestRejectedException(

@@ -1,63 +1,50 @@
 package io.flaredb.etcd.migration;
 
-import com.google.common.collect.AbstractIterator;
-import com.google.common.collect.Iterators;
-import com.google.common.collect.Lists;
-import com.google.common.util.concurrent.Futures;
 import com.google.common.util.concurrent.Uninterruptibles;
-import com.google.protobuf.ByteString;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.proto.AuthGrpc;
+import io.flaredb.etcd.proto.AuthPolicy;
+import io.flaredb.etcd.proto.AuthStatusRequest;
+import io.flaredb.etcd.proto.AuthStatusResponse;
 import io.flaredb.etcd.proto.AuthenticateRequest;
 import io.flaredb.etcd.proto.KVGrpc;
-import io.flaredb.etcd.proto.KeyValue;
-import io.flaredb.etcd.proto.LeaseGrantRequest;
-import io.flaredb.etcd.proto.LeaseGrpc;
-import io.flaredb.etcd.proto.LeaseLeasesRequest;
-import io.flaredb.etcd.proto.LeaseStatus;
-import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
-import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
+import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.RangeRequest;
-import io.flaredb.etcd.proto.RangeResponse;
+import io.flaredb.etcd.proto.SnapshotRequest;
+import io.flaredb.etcd.proto.SnapshotResponse;
 import io.flaredb.net.HostAndPort;
+import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
+import io.grpc.ClientInterceptors;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
+import io.grpc.StatusException;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.AbstractStub;
 import io.grpc.stub.MetadataUtils;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Iterator;
-import java.util.List;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
+import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a running etcd that is being imported. Methods block, retry transient failures, and throw
- * {@link FlareDbException}. Not thread-safe.
+ * Downloads the snapshot of a running etcd, because no other method reveals the password hashes.
+ * Not thread-safe.
  */
-public final class EtcdSource implements ImportSource {
+public final class EtcdSource implements AutoCloseable {
     private static final Metadata.Key<String> TOKEN =
             Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
-    /** A larger response is rejected unread, and requested again with fewer keys. */
-    private static final int MAX_RESPONSE_BYTES = 16 << 20;
-
-    private static final int PAGE_BYTES = 2 << 20;
-
-    /** etcd builds a whole page in memory, and the size of the next values is unknown. */
-    private static final int MAX_PAGE_KEYS = 500;
-
-    private static final int CONCURRENT_LEASE_READS = 64;
     private static final int MAX_ATTEMPTS = 5;
     private static final Duration RETRY_DELAY = Duration.ofMillis(500);
 
@@ -73,12 +60,11 @@ public final class EtcdSource implements ImportSource {
     private final ManagedChannel channel;
     private final @Nullable Login login;
     private final Duration timeout;
-    private @Nullable String token;
 
     /**
      * Prepares the connection, which the first request opens.
      *
-     * @param timeout for each request
+     * @param timeout for each request, and for each part of the snapshot
      */
     public EtcdSource(
             HostAndPort address,
@@ -86,160 +72,137 @@ public final class EtcdSource implements ImportSource {
             @Nullable Login login,
             Duration timeout) {
         this.address = address;
-        this.channel =
-                Grpc.newChannelBuilder(address.dnsTarget(), credentials)
-                        .maxInboundMessageSize(MAX_RESPONSE_BYTES)
-                        .build();
+        this.channel = Grpc.newChannelBuilder(address.dnsTarget(), credentials).build();
         this.login = login;
         this.timeout = timeout;
     }
 
-    @Override
-    public Extent extent() {
-        RangeResponse count =
-                call(() ->
-                        prepare(KVGrpc.newBlockingStub(channel))
-                                .range(from(KeySpaceLayout.ZERO_BYTE).setCountOnly(true).build()));
-        return new Extent(count.getHeader().getRevision(), count.getCount());
-    }
-
-    /** Omits the leases that end meanwhile. */
-    @Override
-    public List<LeaseGrantRequest> leases() {
-        List<LeaseStatus> listed =
-                call(() ->
-                                prepare(LeaseGrpc.newBlockingStub(channel))
-                                        .leaseLeases(LeaseLeasesRequest.getDefaultInstance()))
-                        .getLeasesList();
-        List<LeaseGrantRequest> leases = new ArrayList<>();
-        for (List<LeaseStatus> group : Lists.partition(listed, CONCURRENT_LEASE_READS)) {
-            for (LeaseTimeToLiveResponse each : call(() -> timesToLive(group))) {
-                if (each.getGrantedTTL() > 0) {
-                    leases.add(
-                            LeaseGrantRequest.newBuilder()
-                                    .setID(each.getID())
-                                    .setTTL(each.getGrantedTTL())
-                                    .build());
-                }
-            }
-        }
-        return leases;
-    }
-
-    private List<LeaseTimeToLiveResponse> timesToLive(List<LeaseStatus> leases) {
-        var stub = prepare(LeaseGrpc.newFutureStub(channel));
-        var responses =
-                leases.stream()
-                        .map(each ->
-                                stub.leaseTimeToLive(
-                                        LeaseTimeToLiveRequest.newBuilder()
-                                                .setID(each.getID())
-                                                .build()))
-                        .toList();
-        try {
-            return Uninterruptibles.getUninterruptibly(Futures.allAsList(responses));
-        } catch (ExecutionException e) {
-            throw Status.fromThrowable(e).asRuntimeException();
-        }
-    }
-
-    /** Holds one page at a time. */
-    @Override
-    public Iterator<KeyValue> keys(long revision) {
-        return Iterators.concat(new Pager(revision));
-    }
-
-    private final class Pager extends AbstractIterator<Iterator<KeyValue>> {
-        private final long revision;
-        private ByteString start = KeySpaceLayout.ZERO_BYTE;
-        private int limit = 1;
-
-        Pager(long revision) {
-            this.revision = revision;
-        }
-
-        @Override
-        protected @Nullable Iterator<KeyValue> computeNext() {
-            if (start.isEmpty()) {
-                return endOfData();
-            }
-            RangeResponse page = call(this::read);
-            start =
-                    page.getMore()
-                            ? page.getKvsList().getLast().getKey().concat(KeySpaceLayout.ZERO_BYTE)
-                            : ByteString.EMPTY;
-            long fitting = (long) limit * PAGE_BYTES / Math.max(1, page.getSerializedSize());
-            limit = Math.clamp(fitting, 1, Math.min(2 * limit, MAX_PAGE_KEYS));
-            return page.getKvsList().iterator();
-        }
-
-        private RangeResponse read() {
-            try {
-                return prepare(KVGrpc.newBlockingStub(channel))
-                        .range(from(start).setRevision(revision).setLimit(limit).build());
-            } catch (StatusRuntimeException e) {
-                if (e.getStatus().getCode() == Status.Code.RESOURCE_EXHAUSTED && limit > 1) {
-                    limit = 1;
-                    return read();
-                }
-                if (EtcdError.COMPACTED.isCauseOf(e)) {
-                    throw new RequestRejectedException(
-                            "the source has compacted revision %d during the import; suspend its compactions"
-                                    .formatted(revision));
-                }
-                throw e;
-            }
-        }
-    }
-
-    private static RangeRequest.Builder from(ByteString start) {
-        return RangeRequest.newBuilder().setKey(start).setRangeEnd(KeySpaceLayout.ZERO_BYTE);
-    }
-
-    private <S extends AbstractStub<S>> S prepare(S stub) {
-        Metadata headers = new Metadata();
-        if (token != null) {
-            headers.put(TOKEN, token);
-        }
-        return stub.withDeadlineAfter(timeout.toMillis(), TimeUnit.MILLISECONDS)
-                .withInterceptors(MetadataUtils.newAttachHeadersInterceptor(headers));
-    }
-
-    private <T> T call(Supplier<T> request) {
+    /**
+     * Returns a snapshot with the writes that were acknowledged before the call. Blocks, retries
+     * transient failures, and throws {@link FlareDbException}.
+     */
+    public SnapshotFileSource download() {
         for (int attempt = 1; ; attempt++) {
             try {
-                if (login != null && token == null) {
-                    token =
-                            prepare(AuthGrpc.newBlockingStub(channel))
-                                    .authenticate(
-                                            AuthenticateRequest.newBuilder()
-                                                    .setName(login.user())
-                                                    .setPassword(login.password())
-                                                    .build())
-                                    .getToken();
-                }
-                return request.get();
-            } catch (StatusRuntimeException e) {
-                Status.Code code = e.getStatus().getCode();
+                return attempt();
+            } catch (StatusRuntimeException | StatusException e) {
+                Status status = Status.fromThrowable(e);
                 if (attempt == MAX_ATTEMPTS
-                        || (code != Status.Code.UNAVAILABLE
-                                && code != Status.Code.UNAUTHENTICATED)) {
-                    throw failure(e);
+                        || (status.getCode() != Status.Code.UNAVAILABLE
+                                && status.getCode() != Status.Code.UNAUTHENTICATED)) {
+                    throw failure(status, e);
                 }
-                token = null; // it may have expired, or the source may have restarted
                 Uninterruptibles.sleepUninterruptibly(RETRY_DELAY);
+            } catch (IOException e) {
+                throw SnapshotFileSource.rejected(
+                        "of " + address, "cannot write a temporary file: " + e);
+            } catch (TimeoutException e) {
+                throw failure(
+                        Status.DEADLINE_EXCEEDED.withDescription(
+                                "the snapshot has stalled; raise --timeout"),
+                        e);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw failure(Status.UNAVAILABLE.withDescription("interrupted"), e);
             }
         }
     }
 
-    private FlareDbException failure(StatusRuntimeException error) {
-        Status status = error.getStatus();
+    /**
+     * A linearizable read makes its member apply all committed entries, including those of leases
+     * and users. Behind a proxy, another member may send the snapshot, so it is compared too.
+     */
+    private SnapshotFileSource attempt()
+            throws StatusException, IOException, TimeoutException, InterruptedException {
+        Channel caller = logIn();
+        AuthStatusResponse auth = authStatus(caller);
+        long revision =
+                withDeadline(KVGrpc.newBlockingStub(caller))
+                        .range(
+                                RangeRequest.newBuilder()
+                                        .setKey(KeySpaceLayout.ZERO_BYTE)
+                                        .setCountOnly(true)
+                                        .build())
+                        .getHeader()
+                        .getRevision();
+        var snapshot = new SnapshotFileSource("of " + address, receive(caller));
+        AuthPolicy policy = snapshot.policy();
+        if (snapshot.revision() < revision
+                || policy.getRevision() + 1 < auth.getAuthRevision()
+                || (auth.getEnabled() && !policy.getEnabled())) {
+            snapshot.close();
+            throw Status.UNAVAILABLE
+                    .withDescription(
+                            "its snapshot lacks acknowledged changes; use the URL of one member")
+                    .asException();
+        }
+        return snapshot;
+    }
+
+    private Channel logIn() {
+        if (login == null) {
+            return channel;
+        }
+        var request =
+                AuthenticateRequest.newBuilder()
+                        .setName(login.user())
+                        .setPassword(login.password());
+        Metadata headers = new Metadata();
+        headers.put(
+                TOKEN,
+                withDeadline(AuthGrpc.newBlockingStub(channel))
+                        .authenticate(request.build())
+                        .getToken());
+        return ClientInterceptors.intercept(
+                channel, MetadataUtils.newAttachHeadersInterceptor(headers));
+    }
+
+    private AuthStatusResponse authStatus(Channel caller) {
+        try {
+            return withDeadline(AuthGrpc.newBlockingStub(caller))
+                    .authStatus(AuthStatusRequest.getDefaultInstance());
+        } catch (StatusRuntimeException e) {
+            if (e.getStatus().getCode() != Status.Code.UNIMPLEMENTED) {
+                throw e;
+            }
+            // etcd 3.4 lacks the method, and accepts a login only if authentication is enabled.
+            return AuthStatusResponse.newBuilder().setEnabled(login != null).build();
+        }
+    }
+
+    private FileChannel receive(Channel caller)
+            throws StatusException, IOException, TimeoutException, InterruptedException {
+        FileChannel file = SnapshotFileSource.newTemporaryFile();
+        try {
+            var call =
+                    MaintenanceGrpc.newBlockingV2Stub(caller)
+                            .snapshot(SnapshotRequest.getDefaultInstance());
+            OutputStream out = Channels.newOutputStream(file);
+            SnapshotResponse part;
+            while ((part = call.read(timeout.toMillis(), TimeUnit.MILLISECONDS)) != null) {
+                part.getBlob().writeTo(out);
+            }
+            return file;
+        } catch (StatusException | IOException | TimeoutException | InterruptedException e) {
+            file.close();
+            throw e;
+        }
+    }
+
+    private <S extends AbstractStub<S>> S withDeadline(S stub) {
+        return stub.withDeadlineAfter(timeout.toMillis(), TimeUnit.MILLISECONDS);
+    }
+
+    private FlareDbException failure(Status status, Exception error) {
         Throwable cause = status.getCause();
         String message =
                 "cannot read the source %s: %s"
                         .formatted(
                                 address,
                                 cause == null ? status.getDescription() : cause.getMessage());
+        if (EtcdError.USER_EMPTY.isCauseOf(error) || EtcdError.PERMISSION_DENIED.isCauseOf(error)) {
+            message += "; the import needs a user with the role root";
+        }
         return status.getCode() == Status.Code.UNAVAILABLE
                         || status.getCode() == Status.Code.DEADLINE_EXCEEDED
                 ? new UnavailableException(message, error)

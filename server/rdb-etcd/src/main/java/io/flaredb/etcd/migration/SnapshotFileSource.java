@@ -3,7 +3,10 @@ package io.flaredb.etcd.migration;
 import com.google.common.collect.Iterables;
 import com.google.common.io.Closer;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.etcd.auth.Passwords;
+import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
 import io.flaredb.etcd.snapshot.EtcdSnapshotReader;
@@ -15,45 +18,72 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.Iterator;
+import org.jspecify.annotations.Nullable;
 
-/** Reads a file of {@code etcdctl snapshot save} for an import. Not thread-safe. */
-public final class SnapshotFileSource implements ImportSource {
+/**
+ * Reads a file of {@code etcdctl snapshot save} for an import. It checks all of the file first, so
+ * that its content cannot fail an import halfway. Not thread-safe.
+ */
+public final class SnapshotFileSource implements AutoCloseable {
     private final Closer files = Closer.create();
     private final EtcdSnapshotReader snapshot;
-    private final Extent extent;
+    private final long keyCount;
+    private final AuthPolicy policy;
 
     /**
-     * Opens a file and checks all of it, so that its content cannot fail an import halfway.
+     * Opens a file.
      *
      * @throws RequestRejectedException if the file is unreadable or damaged, or exceeds a limit
      */
     public SnapshotFileSource(Path path) {
+        this("file " + path, open(path));
+    }
+
+    /** Takes over an open file. Errors call it "the snapshot" and {@code name}. */
+    SnapshotFileSource(String name, FileChannel file) {
+        files.register(file);
         try {
-            if (!Files.isRegularFile(path)) {
-                throw new IllegalArgumentException("it does not exist or is not a regular file");
-            }
-            FileChannel file = files.register(FileChannel.open(path));
-            FileChannel scratch =
-                    files.register(
-                            FileChannel.open(
-                                    Files.createTempFile("flaredb-import", null),
-                                    StandardOpenOption.READ,
-                                    StandardOpenOption.WRITE,
-                                    StandardOpenOption.DELETE_ON_CLOSE));
-            snapshot = new EtcdSnapshotReader(file, scratch);
-            extent = checkLimits(snapshot);
+            snapshot = new EtcdSnapshotReader(file, files.register(newTemporaryFile()));
+            keyCount = checkLimits(snapshot);
+            AuthPolicy.Builder read = snapshot.policy();
+            policy = (read.getEnabled() ? read.setTokenKey(Passwords.newKey()) : read).build();
+            PolicyValidator.checkImported(policy);
         } catch (IOException
                 | SnapshotFileException
                 | IllegalArgumentException
                 | RequestRejectedException e) {
             close();
-            throw new RequestRejectedException(
-                    "cannot import the snapshot file %s: %s"
-                            .formatted(path, e instanceof IOException ? e : e.getMessage()));
+            throw rejected(name, e instanceof IOException ? e.toString() : e.getMessage());
         }
     }
 
-    private static Extent checkLimits(EtcdSnapshotReader snapshot) {
+    private static FileChannel open(Path path) {
+        if (!Files.isRegularFile(path)) {
+            throw rejected("file " + path, "it does not exist or is not a regular file");
+        }
+        try {
+            return FileChannel.open(path);
+        } catch (IOException e) {
+            throw rejected("file " + path, e.toString());
+        }
+    }
+
+    static RequestRejectedException rejected(String name, @Nullable String reason) {
+        return new RequestRejectedException(
+                "cannot import the snapshot %s: %s".formatted(name, reason));
+    }
+
+    /** The file is unlinked at once, so a killed import leaves no secrets behind. */
+    static FileChannel newTemporaryFile() throws IOException {
+        return FileChannel.open(
+                Files.createTempFile("flaredb-import", null),
+                StandardOpenOption.READ,
+                StandardOpenOption.WRITE,
+                StandardOpenOption.DELETE_ON_CLOSE);
+    }
+
+    /** Returns the number of keys. */
+    private static long checkLimits(EtcdSnapshotReader snapshot) {
         int leases = Iterables.size(snapshot.leases());
         if (leases > KeySpaceLayout.MAX_LEASES) {
             throw new IllegalArgumentException(
@@ -66,15 +96,23 @@ public final class SnapshotFileSource implements ImportSource {
             KeySpaceLayout.checkKeyLength(entry.getKey());
             var unused = EtcdImporter.checkedSizeOf(entry);
         }
-        return new Extent(snapshot.revision(), count);
+        return count;
     }
 
-    @Override
-    public Extent extent() {
-        return extent;
+    public long revision() {
+        return snapshot.revision();
     }
 
-    @Override
+    public long keyCount() {
+        return keyCount;
+    }
+
+    /** Returns the users and roles, with a new token key if authentication is enabled. */
+    public AuthPolicy policy() {
+        return policy;
+    }
+
+    /** Returns the leases with their granted TTLs. */
     public Iterable<LeaseGrantRequest> leases() {
         return Iterables.transform(
                 snapshot.leases(),
@@ -85,8 +123,8 @@ public final class SnapshotFileSource implements ImportSource {
                                 .build());
     }
 
-    @Override
-    public Iterator<KeyValue> keys(long revision) {
+    /** Returns the current keys in key order. */
+    public Iterator<KeyValue> keys() {
         return snapshot.keys();
     }
 

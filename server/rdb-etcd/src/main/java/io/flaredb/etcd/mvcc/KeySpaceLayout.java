@@ -9,7 +9,6 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.internal.Namespace;
-import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyChange;
 import io.flaredb.etcd.proto.KeyChangeOrBuilder;
 import io.flaredb.etcd.proto.PendingWrite;
@@ -194,10 +193,7 @@ public record KeySpaceLayout(Namespace namespace) {
                                             && MvccReader.parse(PendingWrite.parser(), content)
                                                             .getOrdinal()
                                                     >= 0;
-                            case POLICY ->
-                                    restBytes == 0
-                                            && MvccReader.parse(AuthPolicy.parser(), content)
-                                                    .isInitialized();
+                            case POLICY -> restBytes == 0;
                             case VALUE -> restBytes == Long.BYTES + Integer.BYTES;
                             default -> isLease(stored) || isState(stored);
                         };

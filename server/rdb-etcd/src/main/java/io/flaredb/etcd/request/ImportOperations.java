@@ -2,6 +2,7 @@ package io.flaredb.etcd.request;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.mvcc.ChangePosition;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
@@ -48,6 +49,7 @@ final class ImportOperations {
                     "import has too many keys; the maximum is " + (Integer.MAX_VALUE - 1));
         }
         keys.getKvsList().forEach(entry -> check(entry, step.getRevision()));
+        PolicyValidator.checkImported(step.getFinish());
         return new ExtensionOperation.Update(
                 ExtensionOperation.Permissions.ADMIN,
                 new Command.Extension(

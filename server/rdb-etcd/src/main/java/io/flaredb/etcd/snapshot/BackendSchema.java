@@ -12,12 +12,21 @@ import java.util.List;
  *        [revision i64] '_' [ordinal i64] 't'  KeyValue with only the key: a deletion
  * lease  [ID i64]                              SnapshotLease
  * meta   a name from COMPACTION_KEYS           [revision i64] '_' [0 i64]
+ * auth   AUTH_ENABLED                          [0 or 1 u8]
+ *        AUTH_REVISION                         [revision u64]
+ * authUsers, authRoles  the name               User, Role
  * </pre>
  */
 final class BackendSchema {
     static final String CHANGES = "key";
     static final String LEASES = "lease";
     static final String META = "meta";
+    static final String AUTH = "auth";
+    static final String ROLES = "authRoles";
+    static final String USERS = "authUsers";
+
+    static final ByteString AUTH_ENABLED = ByteString.copyFromUtf8("authEnabled");
+    static final ByteString AUTH_REVISION = ByteString.copyFromUtf8("authRevision");
 
     /** etcd's tools expect these, even if they are empty. */
     static final List<String> BUCKETS =
@@ -26,9 +35,9 @@ final class BackendSchema {
                     LEASES,
                     META,
                     "alarm",
-                    "auth",
-                    "authRoles",
-                    "authUsers",
+                    AUTH,
+                    ROLES,
+                    USERS,
                     "cluster",
                     "members",
                     "members_removed");
@@ -54,8 +63,12 @@ final class BackendSchema {
         return ByteString.copyFrom((isDeletion ? key.put(TOMBSTONE) : key).flip());
     }
 
-    static ByteString leaseKey(long id) {
-        return ByteString.copyFrom(ByteBuffer.allocate(Long.BYTES).putLong(0, id));
+    static ByteString encode(long number) {
+        return ByteString.copyFrom(ByteBuffer.allocate(Long.BYTES).putLong(0, number));
+    }
+
+    static ByteString encode(boolean flag) {
+        return ByteString.copyFrom(new byte[] {(byte) (flag ? 1 : 0)});
     }
 
     static boolean isDeletion(ByteString changeKey) {

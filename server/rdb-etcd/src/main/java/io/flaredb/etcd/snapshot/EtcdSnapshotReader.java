@@ -11,17 +11,24 @@ import com.google.protobuf.DiscardUnknownFieldsParser;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.etcd.auth.PolicyValidator;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.Role;
 import io.flaredb.etcd.proto.SnapshotLease;
+import io.flaredb.etcd.proto.User;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
+import java.util.ArrayList;
 import java.util.Iterator;
+import java.util.List;
+import java.util.function.Function;
 
 /**
- * Reads the current keys and leases of an untrusted snapshot file, in bounded memory. Methods and
- * iterators throw {@link SnapshotFileException}. Not thread-safe.
+ * Reads the current keys, leases, users and roles of an untrusted snapshot file, in bounded memory.
+ * Methods and iterators throw {@link SnapshotFileException}. Not thread-safe.
  */
 public final class EtcdSnapshotReader {
     private static final int HASH_BYTES = 32;
@@ -36,6 +43,8 @@ public final class EtcdSnapshotReader {
             DiscardUnknownFieldsParser.wrap(KeyValue.parser());
     private static final Parser<SnapshotLease> LEASE =
             DiscardUnknownFieldsParser.wrap(SnapshotLease.parser());
+    private static final Parser<User> USER = DiscardUnknownFieldsParser.wrap(User.parser());
+    private static final Parser<Role> ROLE = DiscardUnknownFieldsParser.wrap(Role.parser());
 
     private final FileChannel file;
     private final BoltReader database;
@@ -128,13 +137,50 @@ public final class EtcdSnapshotReader {
                     SnapshotLease lease = parse(LEASE, entry.value());
                     require(
                             lease.getId() != 0
-                                    && entry.key().equals(BackendSchema.leaseKey(lease.getId()))
+                                    && entry.key().equals(BackendSchema.encode(lease.getId()))
                                     && lease.getTtl() > 0
                                     && lease.getTtl() <= KeySpaceLayout.MAX_TTL_SECONDS,
                             "the lease %x is invalid",
                             lease.getId());
                     return lease;
                 });
+    }
+
+    /** Returns the users and roles, which are not validated, and have no token key. */
+    public AuthPolicy.Builder policy() {
+        AuthPolicy.Builder policy = AuthPolicy.newBuilder();
+        for (BoltReader.Entry entry : database.bucket(BackendSchema.AUTH)) {
+            ByteString value = entry.value();
+            if (entry.key().equals(BackendSchema.AUTH_ENABLED)) {
+                policy.setEnabled(!value.equals(BackendSchema.encode(false)));
+            } else if (entry.key().equals(BackendSchema.AUTH_REVISION)) {
+                require(
+                        value.size() == Long.BYTES && value.byteAt(0) >= 0,
+                        "its auth revision is malformed");
+                policy.setRevision(Math.max(0, value.asReadOnlyByteBuffer().getLong() - 1));
+            }
+        }
+        for (User user : readNamed(BackendSchema.USERS, USER, User::getNameBytes)) {
+            policy.addUsers(user.toBuilder().clearPasswordVersion());
+        }
+        return policy.addAllRoles(readNamed(BackendSchema.ROLES, ROLE, Role::getNameBytes));
+    }
+
+    private <M> List<M> readNamed(String bucket, Parser<M> parser, Function<M, ByteString> nameOf) {
+        List<M> records = new ArrayList<>();
+        long sizeBytes = 0;
+        for (BoltReader.Entry entry : database.bucket(bucket)) {
+            sizeBytes += entry.value().size();
+            require(
+                    sizeBytes <= PolicyValidator.MAX_BYTES,
+                    "its users and roles exceed the maximum of %d bytes",
+                    PolicyValidator.MAX_BYTES);
+            records.add(parse(parser, entry.value()));
+            require(
+                    nameOf.apply(records.getLast()).equals(entry.key()),
+                    "a user or role is stored under another name");
+        }
+        return records;
     }
 
     private static <M> M parse(Parser<M> parser, ByteString encoded) {

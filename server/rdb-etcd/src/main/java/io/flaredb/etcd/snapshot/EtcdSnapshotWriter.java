@@ -2,10 +2,13 @@ package io.flaredb.etcd.snapshot;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.KeyValue;
+import io.flaredb.etcd.proto.Role;
 import io.flaredb.etcd.proto.SnapshotChange;
 import io.flaredb.etcd.proto.SnapshotLease;
 import io.flaredb.etcd.proto.SnapshotPage;
+import io.flaredb.etcd.proto.User;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 
@@ -34,7 +37,26 @@ public final class EtcdSnapshotWriter {
         }
         for (SnapshotLease lease : page.getLeasesList()) {
             database.bucket(BackendSchema.LEASES)
-                    .append(BackendSchema.leaseKey(lease.getId()), lease.toByteString());
+                    .append(BackendSchema.encode(lease.getId()), lease.toByteString());
+        }
+        if (page.hasPolicy()) {
+            append(page.getPolicy());
+        }
+    }
+
+    /** Omits the token key and the versions of the passwords, which etcd does not have. */
+    private void append(AuthPolicy policy) throws IOException {
+        BoltWriter.Bucket auth = database.bucket(BackendSchema.AUTH);
+        auth.append(BackendSchema.AUTH_ENABLED, BackendSchema.encode(policy.getEnabled()));
+        auth.append(BackendSchema.AUTH_REVISION, BackendSchema.encode(policy.getRevision() + 1));
+        for (User user : policy.getUsersList()) {
+            database.bucket(BackendSchema.USERS)
+                    .append(
+                            user.getNameBytes(),
+                            user.toBuilder().clearPasswordVersion().build().toByteString());
+        }
+        for (Role role : policy.getRolesList()) {
+            database.bucket(BackendSchema.ROLES).append(role.getNameBytes(), role.toByteString());
         }
     }
 

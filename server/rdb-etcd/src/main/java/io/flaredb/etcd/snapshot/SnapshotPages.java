@@ -16,8 +16,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
 
 /**
- * Reads the live changes and the leases of a key space in the order of a snapshot file. It
- * completes a pending write, because later revisions may have been acknowledged, and that write
+ * Reads the live changes, the leases and the policy of a key space in the order of a snapshot file.
+ * It completes a pending write, because later revisions may have been acknowledged, and that write
  * never ends without a quorum.
  */
 public final class SnapshotPages {
@@ -157,6 +157,6 @@ public final class SnapshotPages {
                                             : TimeUnit.MILLISECONDS.toSeconds(lease.ttlMillis()));
                     return true;
                 });
-        return page;
+        return page.hasNext() ? page : page.setPolicy(reader.policy());
     }
 }

@@ -454,10 +454,10 @@ class EtcdStateMachineTest {
             while (MvccReader.hasPendingWrite(state())) {
                 seen.put(state().getRevision(), readCompleted());
                 try (var saved = save(directory.resolve("snapshot"))) {
-                    long revision = saved.extent().revision();
+                    long revision = saved.revision();
                     assertThat(revision).isGreaterThanOrEqualTo(state().getRevision());
                     assertThat(saved.leases()).hasSize(reader().liveLease(7) == null ? 0 : 1);
-                    seen.put(revision, Lists.newArrayList(saved.keys(revision)));
+                    seen.put(revision, Lists.newArrayList(saved.keys()));
                 }
                 try {
                     applyEntry(
@@ -549,8 +549,8 @@ class EtcdStateMachineTest {
         assertThat(PendingRevision.isUndecided(state())).isTrue();
 
         try (var saved = save(directory.resolve("snapshot"))) {
-            assertThat(saved.extent().revision()).isEqualTo(9);
-            assertThat(entries(Lists.newArrayList(saved.keys(9)))).containsExactly("z=");
+            assertThat(saved.revision()).isEqualTo(9);
+            assertThat(entries(Lists.newArrayList(saved.keys()))).containsExactly("z=");
         }
     }
 

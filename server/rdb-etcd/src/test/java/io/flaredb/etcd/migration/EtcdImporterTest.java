@@ -12,55 +12,83 @@ import static org.awaitility.Awaitility.await;
 import com.google.common.hash.Hashing;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import com.google.protobuf.TextFormat;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.factory.ExtensionClient;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.TestCaller;
 import io.flaredb.etcd.TestKeySpace;
-import io.flaredb.etcd.proto.CompactionRequest;
+import io.flaredb.etcd.proto.AuthGrpc;
+import io.flaredb.etcd.proto.AuthPolicy;
+import io.flaredb.etcd.proto.AuthStatusRequest;
+import io.flaredb.etcd.proto.AuthStatusResponse;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
+import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.KeyValue;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
+import io.flaredb.etcd.proto.LeaseGrpc;
+import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
 import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
+import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.PutRequest;
+import io.flaredb.etcd.proto.RangeRequest;
 import io.flaredb.etcd.proto.RangeResponse;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.SnapshotPage;
+import io.flaredb.etcd.proto.SnapshotRequest;
+import io.flaredb.etcd.proto.SnapshotResponse;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.User;
 import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.etcd.proto.WatchResponse;
 import io.flaredb.etcd.snapshot.EtcdSnapshotWriter;
+import io.flaredb.net.HostAndPort;
+import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
+import io.grpc.InsecureServerCredentials;
+import io.grpc.Server;
 import io.grpc.StatusException;
+import io.grpc.stub.StreamObserver;
+import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.bouncycastle.crypto.generators.OpenBSDBCrypt;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Imports one FlareDB key space into another. */
 class EtcdImporterTest {
     private static final EtcdImporter.Progress SILENT = (unused, unused2, unused3) -> {};
+    private static final Namespace DEFAULT = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME);
 
     @TempDir Path root;
     private TestKeySpace source;
     private TestKeySpace target;
     private FlareDb db;
+    private EtcdSource.@Nullable Login login;
 
     @BeforeEach
     void start() {
@@ -87,7 +115,7 @@ class EtcdImporterTest {
             shared.addSuccess(RequestOp.newBuilder().setRequestPut(put("a" + i, "v" + i)));
         }
         var unused = source.kv().txn(shared.build());
-        for (int i = 0; i < 12; i++) { // exceeds a response after the pages have grown
+        for (int i = 0; i < 12; i++) { // each exceeds a step
             write(source, put("b" + i, "x".repeat(1_500_000)));
         }
         write(source, put("a1", "again").setLease(7));
@@ -98,7 +126,9 @@ class EtcdImporterTest {
                 run((unused2, unused3, unused4) -> write(source, put("a3", "later")));
 
         assertThat(summary)
-                .isEqualTo(new EtcdImporter.Summary(revision, 51, summary.dataBytes(), 2, 0));
+                .isEqualTo(
+                        new EtcdImporter.Summary(
+                                revision, 51, summary.dataBytes(), 2, 0, 0, 0, false));
         assertThat(all(target).getKvsList().equals(expected)).as("the keys are equal").isTrue();
         assertThat(all(target).getHeader().getRevision()).isEqualTo(revision);
         assertThatThrownBy(() -> target.kv().range(get("a1").setRevision(revision - 1).build()))
@@ -119,27 +149,12 @@ class EtcdImporterTest {
     }
 
     @Test
-    void anImportThatACompactionInterruptsServesNothingAndCanBeRepeated() throws Exception {
+    void anInterruptedImportServesNothingAndCanBeRepeated() throws Exception {
         write(source, put("gone", ""));
         write(source, put("kept", ""));
 
-        assertThatThrownBy(() ->
-                        run((unused, keys, unused2) -> {
-                            if (keys > 0) {
-                                long later =
-                                        source.kv()
-                                                .deleteRange(delete("gone", "").build())
-                                                .getHeader()
-                                                .getRevision();
-                                var unused3 =
-                                        source.kv()
-                                                .compact(
-                                                        CompactionRequest.newBuilder()
-                                                                .setRevision(later)
-                                                                .build());
-                            }
-                        }))
-                .hasMessageContaining("the source has compacted revision 3");
+        interruptImport();
+        var unused = source.kv().deleteRange(delete("gone", "").build());
 
         assertThatThrownBy(() -> all(target)).hasMessageContaining("has not finished");
         assertThatThrownBy(() -> target.kv().range(get("kept").build()))
@@ -160,19 +175,188 @@ class EtcdImporterTest {
                 .setCreateRevision(2)
                 .setModRevision(2)
                 .setVersion(1);
-        Path path = Files.createFile(root.resolve("snapshot"));
-        try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
-            var writer = new EtcdSnapshotWriter(file);
-            writer.append(content.build());
-            writer.finish(2);
-        }
-        Files.write(
-                path,
-                Hashing.sha256().hashBytes(Files.readAllBytes(path)).asBytes(),
-                StandardOpenOption.APPEND);
 
-        assertThatThrownBy(() -> new SnapshotFileSource(path))
+        assertThatThrownBy(() -> new SnapshotFileSource(fileOf(content)))
                 .hasMessageContaining("has 20000 bytes; the maximum is 16384");
+    }
+
+    @Test
+    void usersTakeEffectWithTheEndOfTheImportOnAPortThatWasOpen() throws Exception {
+        TestCaller old = new TestCaller(source.channel());
+        old.addUser("root");
+        old.addOwnerOfPrefix("app");
+        grant(7, 600);
+        write(source, put("app/a", "").setLease(7));
+        old.enableAuth();
+        String oldToken = old.logIn("app");
+        TestCaller anonymous = new TestCaller(target.channel());
+        var watch = anonymous.watch("app/a");
+        assertThat(watch.read().getCreated()).isTrue();
+
+        assertThatThrownBy(() -> run(SILENT))
+                .hasMessageContaining("needs a user with the role root");
+        login = new EtcdSource.Login("app", "app-password");
+        assertThatThrownBy(() -> run(SILENT))
+                .hasMessageContaining("needs a user with the role root");
+        login = new EtcdSource.Login("root", "root-password");
+        interruptImport();
+        assertThat(run(SILENT)).isEqualTo(new EtcdImporter.Summary(2, 1, 5, 1, 0, 2, 2, true));
+
+        assertThatThrownBy(() -> anonymous.put("app/a")).hasMessage(TestCaller.NO_USER);
+        assertThatThrownBy(() -> anonymous.withToken(oldToken).put("app/a"))
+                .hasMessage(TestCaller.INVALID_TOKEN);
+        assertThatThrownBy(() -> anonymous.logIn("app", "wrong"))
+                .hasMessage(TestCaller.AUTH_FAILED);
+        TestCaller app = anonymous.as("app");
+        assertThatThrownBy(() -> app.put("other")).hasMessage(TestCaller.DENIED);
+        var renewal = LeaseGrpc.newBlockingV2Stub(app.channel()).leaseKeepAlive();
+        renewal.write(LeaseKeepAliveRequest.newBuilder().setID(7).build());
+        assertThat(renewal.read().getTTL()).isEqualTo(600);
+        var unused = app.put("app/a");
+        TestCaller.assertEndsWithoutEvents(watch);
+        var status = AuthStatusRequest.getDefaultInstance();
+        assertThat(anonymous.as("root").auth().authStatus(status).getAuthRevision())
+                .isEqualTo(old.as("root").auth().authStatus(status).getAuthRevision());
+    }
+
+    @Test
+    void usersInTheTargetPreventAnImport() {
+        new TestCaller(target.channel()).addUser("root");
+
+        assertThatThrownBy(() -> run(SILENT)).hasMessageContaining("users or roles");
+    }
+
+    @Test
+    void permissionsThatOnlyOlderEtcdsAcceptedAllowNothing() throws Exception {
+        String hash = OpenBSDBCrypt.generate("2a", "app-password".toCharArray(), new byte[16], 4);
+        importPolicy(
+                """
+                enabled: true
+                users {name: 'app' password: '%s' roles: ['gone', 'odd']}
+                users {name: 'root' roles: 'root'}
+                roles {
+                  name: 'odd'
+                  keyPermission {permType: READWRITE range_end: '\\0'}
+                  keyPermission {permType: READWRITE range_end: 'z'}
+                  keyPermission {permType: READWRITE}
+                  keyPermission {permType: READWRITE key: 'ok'}
+                  keyPermission {permType: READWRITE key: 'y' range_end: 'b'}
+                }
+                """
+                        .formatted(hash));
+
+        TestCaller app = new TestCaller(target.channel()).as("app");
+        var unused = app.put("ok");
+        for (String key : List.of("\0", "a", "b", "c", "y", "z")) {
+            assertThatThrownBy(() -> app.put(key)).as(key).hasMessage(TestCaller.DENIED);
+        }
+    }
+
+    @Test
+    void invalidUsersAreRejectedBeforeTheFirstWrite() throws Exception {
+        Map.of(
+                        "enabled: true users {name: 'root'}",
+                        "no user root with the role root",
+                        "users {name: 'a' roles: ['b', 'a']}",
+                        "unsorted or has a duplicate",
+                        "users {name: 'a' roles: ['a', 'a']}",
+                        "unsorted or has a duplicate",
+                        "roles {name: '%s'}".formatted("r".repeat(513)),
+                        "a name of 513 bytes",
+                        "users {name: 'a' password: '$2a$16$%s'}".formatted("a".repeat(53)),
+                        "user \"a\" has the bcrypt cost 16; the maximum is 15",
+                        "users {name: 'a' password: '%s'}".formatted("a".repeat(2 << 20)),
+                        "the maximum of 2097152 bytes")
+                .forEach((policy, reason) ->
+                        assertThatThrownBy(() -> importPolicy(policy))
+                                .hasMessageContaining(reason));
+        assertThat(all(target).getCount()).isZero();
+
+        var step = ImportStep.newBuilder().setFinish(AuthPolicy.newBuilder().setEnabled(true));
+        assertThatThrownBy(() -> new ImportTarget(ExtensionClient.of(db), DEFAULT, 1, 1).send(step))
+                .hasMessageContaining("the key that signs tokens");
+    }
+
+    @Test
+    void theLargestPolicyIsImportedAndSavedAgain() throws Exception {
+        var content = SnapshotPage.newBuilder();
+        for (int i = 100_000; i < 300_000; i++) {
+            content.getPolicyBuilder().addUsersBuilder().setName("" + i);
+        }
+        try (var file = new SnapshotFileSource(fileOf(content))) {
+            var unused = EtcdImporter.run(file, db, DEFAULT, "", SILENT);
+        }
+
+        try (var saved = download(target.address())) {
+            assertThat(saved.policy().equals(content.getPolicy()))
+                    .as("the users are equal")
+                    .isTrue();
+        }
+    }
+
+    @Test
+    void aSnapshotFileHasNeitherTheTokenKeyNorVersionsOfPasswords() throws Exception {
+        var content = SnapshotPage.newBuilder();
+        var user =
+                User.newBuilder().setName("root").addRoles("root").setPasswordVersion(77).build();
+        content.getPolicyBuilder().setTokenKey(ByteString.copyFromUtf8("secret")).addUsers(user);
+
+        assertThat(Files.readString(fileOf(content), StandardCharsets.ISO_8859_1))
+                .contains("authEnabled")
+                .doesNotContain(
+                        "secret", user.toByteString().toString(StandardCharsets.ISO_8859_1));
+    }
+
+    /** The proxy sends only the Snapshot call to another server, which stands for a slow member. */
+    @ParameterizedTest
+    @ValueSource(strings = {"key", "user", "enable"})
+    @Tag("full")
+    void aSnapshotThatLacksAnAcknowledgedChangeIsRejected(String change) throws Exception {
+        TestCaller current = new TestCaller(source.channel());
+        current.addUser("root");
+        new TestCaller(target.channel()).addUser("root");
+        switch (change) {
+            case "key" -> write(source, put("a", ""));
+            case "user" -> current.addUser("app");
+            default -> current.enableAuth();
+        }
+        TestCaller root = change.equals("enable") ? current.as("root") : current;
+        var auth =
+                new AuthGrpc.AuthImplBase() {
+                    @Override
+                    public void authStatus(
+                            AuthStatusRequest request, StreamObserver<AuthStatusResponse> out) {
+                        AuthGrpc.newStub(root.channel()).authStatus(request, out);
+                    }
+                };
+        var kv =
+                new KVGrpc.KVImplBase() {
+                    @Override
+                    public void range(RangeRequest request, StreamObserver<RangeResponse> out) {
+                        KVGrpc.newStub(root.channel()).range(request, out);
+                    }
+                };
+        var maintenance =
+                new MaintenanceGrpc.MaintenanceImplBase() {
+                    @Override
+                    public void snapshot(
+                            SnapshotRequest request, StreamObserver<SnapshotResponse> out) {
+                        MaintenanceGrpc.newStub(target.channel()).snapshot(request, out);
+                    }
+                };
+        Server proxy =
+                Grpc.newServerBuilderForPort(0, InsecureServerCredentials.create())
+                        .addService(auth)
+                        .addService(kv)
+                        .addService(maintenance)
+                        .build()
+                        .start();
+        try {
+            assertThatThrownBy(() -> download(new HostAndPort("127.0.0.1", proxy.getPort())))
+                    .hasMessageContaining("lacks acknowledged changes");
+        } finally {
+            proxy.shutdownNow();
+        }
     }
 
     @Test
@@ -210,9 +394,8 @@ class EtcdImporterTest {
     @Test
     @Tag("full")
     void theKeysOfAnEndedLeaseExpireAndASupersededImportFails() {
-        Namespace namespace = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME);
-        ImportTarget older = new ImportTarget(ExtensionClient.of(db), namespace, 1, 5);
-        ImportTarget newer = new ImportTarget(ExtensionClient.of(db), namespace, 2, 5);
+        ImportTarget older = new ImportTarget(ExtensionClient.of(db), DEFAULT, 1, 5);
+        ImportTarget newer = new ImportTarget(ExtensionClient.of(db), DEFAULT, 2, 5);
         var key =
                 KeyValue.newBuilder()
                         .setKey(ByteString.copyFromUtf8("a"))
@@ -224,9 +407,11 @@ class EtcdImporterTest {
         newer.send(ImportStep.newBuilder().setBegin(true));
         newer.send(ImportStep.newBuilder().setKeys(ImportedKeys.newBuilder().addKvs(key)));
 
-        assertThatThrownBy(() -> older.send(ImportStep.newBuilder().setFinish(true)))
+        assertThatThrownBy(() ->
+                        older.send(
+                                ImportStep.newBuilder().setFinish(AuthPolicy.getDefaultInstance())))
                 .hasMessageContaining("superseded");
-        newer.send(ImportStep.newBuilder().setFinish(true));
+        newer.send(ImportStep.newBuilder().setFinish(AuthPolicy.getDefaultInstance()));
 
         await().until(() -> all(target).getHeader().getRevision() == 6);
         assertThat(all(target).getCount()).isZero();
@@ -236,15 +421,50 @@ class EtcdImporterTest {
 
     @CanIgnoreReturnValue
     private EtcdImporter.Summary run(EtcdImporter.Progress progress) {
+        try (var snapshot = download(source.address())) {
+            return EtcdImporter.run(snapshot, db, DEFAULT, "", progress);
+        }
+    }
+
+    private SnapshotFileSource download(HostAndPort address) {
         try (var from =
                 new EtcdSource(
-                        source.address(),
+                        address,
                         InsecureChannelCredentials.create(),
-                        null,
+                        login,
                         Duration.ofSeconds(30))) {
-            return EtcdImporter.run(
-                    from, db, EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME), "", progress);
+            return from.download();
         }
+    }
+
+    private void interruptImport() {
+        assertThatThrownBy(() ->
+                        run((pass, unused, unused2) -> {
+                            if (pass == EtcdImporter.Pass.VERIFY) {
+                                throw new UnavailableException("interrupted");
+                            }
+                        }))
+                .hasMessageContaining("rejects requests until an import finishes");
+    }
+
+    private void importPolicy(String text) throws IOException {
+        var content = SnapshotPage.newBuilder().setPolicy(TextFormat.parse(text, AuthPolicy.class));
+        try (var file = new SnapshotFileSource(fileOf(content))) {
+            var unused = EtcdImporter.run(file, db, DEFAULT, "", SILENT);
+        }
+    }
+
+    private Path fileOf(SnapshotPage.Builder content) throws IOException {
+        Path path = Files.createTempFile(root, "snapshot", null);
+        try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
+            var writer = new EtcdSnapshotWriter(file);
+            writer.append(content.build());
+            writer.finish(2);
+        }
+        return Files.write(
+                path,
+                Hashing.sha256().hashBytes(Files.readAllBytes(path)).asBytes(),
+                StandardOpenOption.APPEND);
     }
 
     /** Returns the response that follows the confirmation of a new watcher. */

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.proto.AuthPolicy;
 import io.flaredb.etcd.proto.CompactionRequest;
 import io.flaredb.etcd.proto.ImportStep;
 import io.flaredb.etcd.proto.ImportedKeys;
@@ -45,7 +46,11 @@ class AdminActionsTest {
 
         assertThat(auditOf(KeySpaceRequest.newBuilder().setPut(put("a", "b")))).isNull();
         assertThat(auditOf(KeySpaceRequest.newBuilder().setImportStep(keys))).isNull();
-        assertThat(auditOf(KeySpaceRequest.newBuilder().setImportStep(keys.setFinish(true))))
+        assertThat(
+                        auditOf(
+                                KeySpaceRequest.newBuilder()
+                                        .setImportStep(
+                                                keys.setFinish(AuthPolicy.getDefaultInstance()))))
                 .isNotNull();
     }
 

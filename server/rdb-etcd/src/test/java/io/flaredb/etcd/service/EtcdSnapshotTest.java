@@ -216,11 +216,9 @@ class EtcdSnapshotTest {
     private static void assertHolds(
             Path file, RangeResponse expected, LeaseGrantRequest... leases) {
         try (var source = new SnapshotFileSource(file)) {
-            long revision = source.extent().revision();
+            long revision = source.revision();
             assertThat(revision).isEqualTo(expected.getHeader().getRevision());
-            assertThat(
-                            Iterators.elementsEqual(
-                                    source.keys(revision), expected.getKvsList().iterator()))
+            assertThat(Iterators.elementsEqual(source.keys(), expected.getKvsList().iterator()))
                     .as("the keys are equal")
                     .isTrue();
             assertThat(source.leases()).containsExactly(leases);

@@ -100,7 +100,7 @@ class EtcdSnapshotFileTest {
                             copyFromUtf8("scheduledCompactRev"),
                             BackendSchema.changeKey(9, 0, false));
             database.bucket("lease")
-                    .append(BackendSchema.leaseKey(7), lease.toByteString().concat(remainingTtl));
+                    .append(BackendSchema.encode(7), lease.toByteString().concat(remainingTtl));
             database.finish();
             file.write(ByteBuffer.wrap(withHash(BoltReader.read(file, 0, (int) file.size()))));
 

@@ -41,6 +41,7 @@ public final class EtcdRestoreTarget implements FuzzTarget, KvStateMachine.Admin
                     "put {key: 'a' value: '2' lease: 7}",
                     "put {key: 'b' value: '3'}",
                     "put {key: 'c'}",
+                    "policy_change {user_add {name: 'u'}}",
                     "delete_range {key: 'c'}");
 
     private static final List<Bytes> USE =
@@ -51,6 +52,8 @@ public final class EtcdRestoreTarget implements FuzzTarget, KvStateMachine.Admin
                     "lease_renewal {ids: 7} caller {admin: true}",
                     "lease_revoke {ID: 7} caller {admin: true}",
                     "delete_range {key: 'a' range_end: 'z' prev_kv: true}",
+                    "policy_change {role_delete {role: 'r'}}",
+                    "policy_change {grant_role {user: 'u' role: 'root'}}",
                     "due_work {sweep: true}");
 
     private final Path directory;

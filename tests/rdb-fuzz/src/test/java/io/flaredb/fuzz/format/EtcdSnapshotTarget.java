@@ -6,7 +6,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.common.collect.Iterators;
 import com.google.common.hash.Hashing;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.etcd.auth.Policy;
 import io.flaredb.etcd.migration.SnapshotFileSource;
+import io.flaredb.etcd.proto.PolicyVersion;
 import io.flaredb.etcd.proto.SnapshotPage;
 import io.flaredb.etcd.snapshot.EtcdSnapshotWriter;
 import io.flaredb.fuzz.harness.FuzzTarget;
@@ -44,6 +46,16 @@ public final class EtcdSnapshotTarget implements FuzzTarget {
         }
         var content = SnapshotPage.newBuilder();
         content.addLeasesBuilder().setId(7).setTtl(60);
+        content.getPolicyBuilder()
+                .setEnabled(true)
+                .addUsersBuilder()
+                .setName("root")
+                .addRoles("root");
+        content.getPolicyBuilder()
+                .addRolesBuilder()
+                .setName("app")
+                .addKeyPermissionBuilder()
+                .setKey(copyFromUtf8("key"));
         for (int i = 0; i < 8; i++) {
             content.addChangesBuilder()
                     .getKvBuilder()
@@ -74,8 +86,8 @@ public final class EtcdSnapshotTarget implements FuzzTarget {
         Files.write(
                 path, Hashing.sha256().hashBytes(database).asBytes(), StandardOpenOption.APPEND);
         try (var source = new SnapshotFileSource(path)) {
-            assertThat(Iterators.size(source.keys(source.extent().revision())))
-                    .isEqualTo(source.extent().keys());
+            assertThat(Iterators.size(source.keys())).isEqualTo(source.keyCount());
+            var unused = new Policy(PolicyVersion.getDefaultInstance(), source.policy());
         } catch (RequestRejectedException e) {
             assertThat(database).isNotEqualTo(valid);
         }

@@ -226,7 +226,7 @@ class EtcdQuorumLossIT {
             }
         }
         try (var source = new SnapshotFileSource(path)) {
-            return keysOf(Lists.newArrayList(source.keys(source.extent().revision())));
+            return keysOf(Lists.newArrayList(source.keys()));
         }
     }
 

@@ -14,6 +14,7 @@ import io.flaredb.etcd.proto.TxnRequest;
 import io.flaredb.it.fault.Prerequisites;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Installation;
 import io.flaredb.testlog.PortAllocator;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,7 +25,9 @@ import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Moves data from the {@code etcd} on the path to FlareDB and back, with snapshot files. */
+/**
+ * Moves data and users from the {@code etcd} on the path to FlareDB and back, with snapshot files.
+ */
 class EtcdSnapshotIT {
     private static final long LEASE = 7;
 
@@ -57,7 +60,7 @@ class EtcdSnapshotIT {
 
             succeed(importFile(pd, saved));
             assertSameKeys(flaredb, source);
-            assertThat(etcdctl(source, "snapshot", "status", "-w=json", save(flaredb).toString()))
+            assertThat(offline("status", "-w=json", save(flaredb).toString()))
                     .contains("\"revision\":" + all(source).getHeader().getRevision() + ",");
 
             fill(flaredb, 3);
@@ -70,13 +73,81 @@ class EtcdSnapshotIT {
                     etcdctl(each, "lease", "revoke", "" + LEASE);
                 }
                 compact(back);
-                etcdctl(back, "snapshot", "status", save(back).toString()); // checks the trees
+                offline("status", save(back).toString()); // checks the trees
                 etcdctl(back, "defrag");
             }
             try (EtcdEndpoint restarted = EtcdEndpoint.etcd(directory.resolve("back"))) {
                 assertSameKeys(restarted, flaredb);
             }
         }
+    }
+
+    @Test
+    void usersKeepTheirPasswordsAndPermissionsOnThreeNodesAndBack() throws IOException {
+        try (EtcdEndpoint source = EtcdEndpoint.etcd(directory);
+                EtcdCluster cluster = new EtcdCluster(directory)) {
+            source.awaitVersion();
+            for (String command :
+                    List.of(
+                            "user add root:r",
+                            "user grant-role root root",
+                            "role add app",
+                            "role grant-permission app --prefix readwrite app/",
+                            "role grant-permission app read shared",
+                            "user add app:a",
+                            "user grant-role app app",
+                            "user add idle:i",
+                            "user add certificate --no-password",
+                            "auth enable")) {
+                etcdctl(source, command.split(" ", -1));
+            }
+            assertPermissions(source.address());
+
+            ProcessResult imported =
+                    FlareProcess.start(
+                                    Installation.flaredb(
+                                            "etcd",
+                                            "import",
+                                            "--pd=" + cluster.endpoints(),
+                                            "--from=http://" + source.address(),
+                                            "--from-user=root"),
+                                    Map.of("FLAREDB_FROM_PASSWORD", "r"))
+                            .awaitExit();
+            assertThat(succeed(imported)).contains("4 users, 1 roles; authentication is enabled");
+            cluster.addresses().forEach(EtcdSnapshotIT::assertPermissions);
+
+            String node = cluster.addresses().getFirst();
+            Path file = directory.resolve("back.db");
+            succeed(etcdctl(node, "--user=root:r", "user", "add", "new:n"));
+            succeed(etcdctl(node, "--user=root:r", "user", "grant-role", "new", "app"));
+            succeed(etcdctl(node, "--user=root:r", "snapshot", "save", file.toString()));
+            try (EtcdEndpoint back = restore(file, "back")) {
+                back.awaitVersion();
+                assertPermissions(back.address());
+                etcdctl(back, "--user=new:n", "put", "app/new", "");
+            }
+        }
+    }
+
+    private static void assertPermissions(String address) {
+        String denied = "permission denied";
+        Map.of(
+                        "put app/a 1", "user name is empty",
+                        "--user=app:wrong put app/a 1", "authentication failed",
+                        "--user=app:a put app/a 1", "OK",
+                        "--user=app:a get shared -w=json", "revision",
+                        "--user=app:a put shared 1", denied,
+                        "--user=app:a get other", denied,
+                        "--user=app:a user list", denied,
+                        "--user=idle:i get app/a", denied,
+                        "--user=root:r put other 1", "OK",
+                        "--user=root:r user get certificate", "User: certificate")
+                .forEach((command, expected) -> {
+                    ProcessResult result = etcdctl(address, command.split(" ", -1));
+                    assertThat(result.stdout() + result.stderr())
+                            .as("%s on %s", command, address)
+                            .contains(expected);
+                });
     }
 
     /** Writes enough for overflow pages and for two levels of branches. */
@@ -107,16 +178,7 @@ class EtcdSnapshotIT {
 
     private EtcdEndpoint restore(Path file, String name) {
         Path parent = directory.resolve(name);
-        succeed(
-                FlareProcess.start(
-                                List.of(
-                                        Prerequisites.program("etcdctl"),
-                                        "snapshot",
-                                        "restore",
-                                        file.toString(),
-                                        "--data-dir=" + parent.resolve("etcd")),
-                                Map.of())
-                        .awaitExit());
+        offline("restore", file.toString(), "--data-dir=" + parent.resolve("etcd"));
         return EtcdEndpoint.etcd(parent);
     }
 
@@ -145,16 +207,30 @@ class EtcdSnapshotIT {
 
     @CanIgnoreReturnValue
     private static String etcdctl(EtcdEndpoint server, String... arguments) {
+        return succeed(etcdctl(server.address(), arguments));
+    }
+
+    private static ProcessResult etcdctl(String address, String... arguments) {
+        return FlareProcess.start(
+                        Lists.asList(Prerequisites.program("etcdctl"), arguments),
+                        Map.of(
+                                "ETCDCTL_ENDPOINTS",
+                                address,
+                                "ETCDCTL_DIAL_TIMEOUT",
+                                "1m",
+                                "ETCDCTL_COMMAND_TIMEOUT",
+                                "1m"))
+                .awaitExit();
+    }
+
+    /** Runs a subcommand of {@code snapshot} that etcd 3.6 has left only in {@code etcdutl}. */
+    @CanIgnoreReturnValue
+    private static String offline(String... arguments) {
+        Path etcdctl = Path.of(Prerequisites.program("etcdctl"));
+        Path etcdutl = etcdctl.resolveSibling("etcdutl");
+        String tool = (Files.exists(etcdutl) ? etcdutl : etcdctl).toString();
         return succeed(
-                FlareProcess.start(
-                                Lists.asList(Prerequisites.program("etcdctl"), arguments),
-                                Map.of(
-                                        "ETCDCTL_ENDPOINTS",
-                                        server.address(),
-                                        "ETCDCTL_DIAL_TIMEOUT",
-                                        "1m",
-                                        "ETCDCTL_COMMAND_TIMEOUT",
-                                        "1m"))
+                FlareProcess.start(Lists.asList(tool, "snapshot", arguments), Map.of())
                         .awaitExit());
     }
 
