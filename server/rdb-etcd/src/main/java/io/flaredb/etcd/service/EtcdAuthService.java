@@ -190,10 +190,13 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
         return EtcdError.AUTH_FAILED.exception();
     }
 
-    /** As in etcd, this needs no user. */
+    /** As in etcd, this needs no user, but rejects an invalid token. */
     private CompletableFuture<AuthStatusResponse> status(
             AuthStatusRequest request, RequestContext context) {
-        return keySpace.state(KeySpaceClient.AS_NODE)
+        String credential = context.caller().tokenId();
+        boolean hasToken =
+                !credential.isEmpty() && !credential.startsWith(CallerIdentity.COMMON_NAME);
+        return keySpace.state(hasToken ? context : KeySpaceClient.AS_NODE)
                 .thenApply(state -> {
                     Policy policy = access.policy();
                     return AuthStatusResponse.newBuilder()
