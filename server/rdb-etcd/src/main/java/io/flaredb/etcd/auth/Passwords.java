@@ -4,6 +4,8 @@ import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.cache.CacheLoader;
 import com.google.common.cache.LoadingCache;
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import com.google.common.hash.HashCode;
 import com.google.common.hash.HashFunction;
 import com.google.common.hash.Hashing;
@@ -46,8 +48,8 @@ public final class Passwords {
 
     private final Executor threads;
     private final Semaphore cpus;
-    private final Semaphore waiting;
-    private final int maxWaitingPerAddress;
+    private final int maxWaiting;
+    private final Multiset<Object> waiting = HashMultiset.create(); // guarded by this
     private final LoadingCache<Object, Semaphore> turns =
             CacheBuilder.newBuilder()
                     .weakValues()
@@ -70,8 +72,7 @@ public final class Passwords {
     Passwords(Executor threads, Semaphore cpus, int maxWaiting) {
         this.threads = threads;
         this.cpus = cpus;
-        this.waiting = new Semaphore(maxWaiting);
-        this.maxWaitingPerAddress = maxWaiting / 4;
+        this.maxWaiting = maxWaiting;
     }
 
     /** Returns a random key of 256 bits. */
@@ -87,7 +88,7 @@ public final class Passwords {
         return parts.matches() ? Integer.parseInt(parts.group(1)) : 0;
     }
 
-    /** Hashes a new password. Fails with {@link EtcdException} if too many calls are waiting. */
+    /** Hashes a new password. Throws {@link EtcdException} if too many calls are waiting. */
     public CompletableFuture<ByteString> hash(ByteString password, RequestContext call) {
         if (password.size() > MAX_PASSWORD_BYTES) {
             throw new EtcdException(
@@ -95,13 +96,13 @@ public final class Passwords {
         }
         byte[] salt = newKey().substring(0, SALT_BYTES).toByteArray();
         return run(
-                call,
+                enter(call),
                 () ->
                         ByteString.copyFromUtf8(
                                 OpenBSDBCrypt.generate("2a", password.toByteArray(), salt, COST)));
     }
 
-    /** Checks a password, of which bcrypt uses only the start. Fails like {@link #hash}. */
+    /** Checks a password, of which bcrypt uses only the start. Throws like {@link #hash}. */
     public CompletableFuture<Boolean> matches(
             ByteString password, ByteString hash, RequestContext call) {
         int cost = costOf(hash);
@@ -117,7 +118,15 @@ public final class Passwords {
                 password.substring(0, Math.min(password.size(), MAX_PASSWORD_BYTES)).toByteArray();
         HashCode login =
                 fingerprints.newHasher().putBytes(hash.toByteArray()).putBytes(used).hash();
-        Supplier<Boolean> check =
+        Object address = enter(call);
+        // Each miss takes a place in the queue and is hashed, also after a cancellation. Otherwise
+        // the cache would test guesses at the speed of the network.
+        if (verified.getIfPresent(login) != null) {
+            leave(address);
+            return CompletableFuture.completedFuture(true);
+        }
+        return run(
+                address,
                 () -> {
                     // An earlier call in the queue may have had the same password.
                     if (verified.getIfPresent(login) == null
@@ -126,34 +135,39 @@ public final class Passwords {
                     }
                     verified.put(login, true);
                     return true;
-                };
-        return verified.getIfPresent(login) == null
-                ? run(call, check)
-                : CompletableFuture.completedFuture(true);
+                });
     }
 
-    private <T> CompletableFuture<T> run(RequestContext call, Supplier<T> work) {
-        Semaphore turn =
-                turns.getUnchecked(
-                        call.caller().address() instanceof InetSocketAddress remote
-                                ? remote.getAddress()
-                                : "");
-        if (turn.getQueueLength() >= maxWaitingPerAddress || !waiting.tryAcquire()) {
-            return CompletableFuture.failedFuture(EtcdError.TOO_MANY_REQUESTS.exception());
+    /** The second half of the queue is for addresses that have no other call in it. */
+    private synchronized Object enter(RequestContext call) {
+        Object address =
+                call.caller().address() instanceof InetSocketAddress remote
+                        ? remote.getAddress()
+                        : "";
+        int share = waiting.size() < maxWaiting / 2 ? maxWaiting / 4 : 1;
+        if (waiting.size() >= maxWaiting || waiting.count(address) >= share) {
+            throw EtcdError.TOO_MANY_REQUESTS.exception();
         }
+        waiting.add(address);
+        return address;
+    }
+
+    private synchronized void leave(Object address) {
+        waiting.remove(address);
+    }
+
+    private <T> CompletableFuture<T> run(Object address, Supplier<T> work) {
+        Semaphore turn = turns.getUnchecked(address);
         return CompletableFuture.supplyAsync(
                 () -> {
                     turn.acquireUninterruptibly();
                     cpus.acquireUninterruptibly();
                     try {
-                        if (call.isCancelled()) {
-                            throw EtcdError.TIMED_OUT.exception();
-                        }
                         return work.get();
                     } finally {
                         cpus.release();
                         turn.release();
-                        waiting.release();
+                        leave(address);
                     }
                 },
                 threads);

@@ -13,10 +13,8 @@ import io.flaredb.etcd.proto.KeySpaceStateOrBuilder;
 import io.flaredb.etcd.proto.PolicyVersion;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
-import java.util.List;
 import java.util.Set;
 
 /** The parts of an {@link Authorization} that the executing replica checks. */
@@ -28,6 +26,8 @@ public final class ReplicaChecks {
     private static final Comparator<ByteString> KEY_ORDER =
             ByteString.unsignedLexicographicalComparator();
 
+    private static final int MAX_BOUNDED_SEEKS = 16;
+
     private ReplicaChecks() {}
 
     public static PolicyVersion versionOf(KeySpaceStateOrBuilder state) {
@@ -37,12 +37,17 @@ public final class ReplicaChecks {
                 .build();
     }
 
-    /** Returns whether a request was authorized with a policy that may have allowed too much. */
+    /** Returns whether a request was authorized with a policy that is too old for it. */
     public static boolean isOutdated(KeySpaceRequest request, KeySpaceStateOrBuilder state) {
         if (!request.hasAuthorization()) {
             return false;
         }
-        var required = versionOf(state).toBuilder().setNumber(state.getRevocationNumber()).build();
+        // The node cannot reconsider a denial by checkLease, so that needs the later grants too.
+        long number =
+                request.getAuthorization().getForbiddenCount() > 0
+                        ? state.getPolicyNumber()
+                        : state.getRevocationNumber();
+        var required = versionOf(state).toBuilder().setNumber(number).build();
         return VERSION_ORDER.compare(request.getAuthorization().getPolicy(), required) < 0;
     }
 
@@ -76,17 +81,23 @@ public final class ReplicaChecks {
      * most one key per forbidden range.
      */
     public static void checkLease(MvccReader reader, long lease, Authorization authorization) {
+        // A bounded seek skips no tombstones of permitted keys, but only an unbounded one can rule
+        // out many ranges at once.
+        boolean isBounded = authorization.getForbiddenCount() <= MAX_BOUNDED_SEEKS;
         ByteString key = ByteString.EMPTY;
         for (KeySpan span : authorization.getForbiddenList()) {
-            if (KEY_ORDER.compare(key, span.getStart()) <= 0) {
-                List<ByteString> first = new ArrayList<>(1);
-                reader.scanAttachedKeys(lease, span.getStart(), found -> !first.add(found));
-                if (first.isEmpty()) {
-                    return;
-                }
-                key = first.getFirst();
+            if (key == null || KEY_ORDER.compare(key, span.getStart()) <= 0) {
+                key =
+                        reader.firstAttachedKey(
+                                lease,
+                                span.getStart(),
+                                isBounded ? span.getEnd() : ByteString.EMPTY);
             }
-            if (span.getEnd().isEmpty() || KEY_ORDER.compare(key, span.getEnd()) < 0) {
+            if (key == null && !isBounded) {
+                return;
+            }
+            if (key != null
+                    && (span.getEnd().isEmpty() || KEY_ORDER.compare(key, span.getEnd()) < 0)) {
                 throw EtcdError.PERMISSION_DENIED.exception();
             }
         }

@@ -27,7 +27,7 @@ public final class Tokens {
 
     /** The user, the policy number, the time of issue in milliseconds, and the signature. */
     private static final Pattern FORMAT =
-            Pattern.compile("(([!-~]{1,1536})\\.(\\d{1,18})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
+            Pattern.compile("(([\\w.*+%-]{1,1536})\\.(\\d{1,18})\\.(\\d{1,18})\\.)([0-9a-f]{64})");
 
     /** The content of a token with a valid signature. */
     private record Claims(String user, long policyNumber, ByteString key, long versionBase) {}

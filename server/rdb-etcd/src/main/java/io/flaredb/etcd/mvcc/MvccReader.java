@@ -20,6 +20,8 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.ExtensionReader;
 import io.grpc.Status;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.function.BiPredicate;
 import java.util.function.LongConsumer;
 import java.util.function.ObjLongConsumer;
@@ -454,6 +456,23 @@ public final class MvccReader {
         storage.scan(
                 layout.attachments(lease, from),
                 (key, unused) -> visitor.test(layout.keyOfAttachment(key)));
+    }
+
+    /** Returns the first key of a lease in a range, or null. An empty end means unbounded. */
+    public @Nullable ByteString firstAttachedKey(long lease, ByteString from, ByteString end) {
+        KeyRange range =
+                end.isEmpty()
+                        ? layout.attachments(lease, from)
+                        : new KeyRange(
+                                layout.attachment(lease, from), layout.attachment(lease, end));
+        List<ByteString> first = new ArrayList<>(1);
+        storage.scan(
+                range,
+                (key, unused) -> {
+                    first.add(layout.keyOfAttachment(key));
+                    return false;
+                });
+        return first.isEmpty() ? null : first.getFirst();
     }
 
     /** Decodes the entry {@link KeySpaceLayout#state}. */

@@ -20,7 +20,7 @@ final class AdminActions {
     private AdminActions() {}
 
     /** Returns null if a write is not audited. Only the first and last step of an import are. */
-    static @Nullable Function<CommandResult.Opaque, AuditEntry> auditOf(
+    static @Nullable Function<CommandResult.Opaque, @Nullable AuditEntry> auditOf(
             KeySpaceRequest request, ExtensionCall call) {
         return switch (request.getRequestCase()) {
             case COMPACT ->
@@ -60,13 +60,16 @@ final class AdminActions {
         };
     }
 
-    private static Function<CommandResult.Opaque, AuditEntry> entry(
+    private static Function<CommandResult.Opaque, @Nullable AuditEntry> entry(
             ExtensionCall call, String operation, String arguments) {
         String described = "key_space=%s %s".formatted(call.namespace().name(), arguments);
         return result -> {
             KeySpaceResponse response =
                     Payloads.parse(
                             KeySpaceResponse.parser(), ByteStrings.toProto(result.retained()));
+            if (response.getIsAuthorizationOutdated()) {
+                return null; // the node repeats the request, or denies it
+            }
             return new AuditEntry(
                     operation,
                     described,

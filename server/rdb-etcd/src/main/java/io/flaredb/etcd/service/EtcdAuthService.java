@@ -31,7 +31,9 @@ import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.Role;
 import io.flaredb.etcd.proto.User;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.admission.AdmissionControl;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
 import io.grpc.ServerCallHandler;
@@ -55,6 +57,7 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
 
     private static final Duration KEY_PROPAGATION_TIME =
             POLL_INTERVAL.plus(KeySpaceClient.REFRESH_TIMEOUT);
+    private static final RequestContext CONFIRMATION = KeySpaceClient.asNode(Duration.ofSeconds(3));
     private static final Status NO_PASSWORD =
             Status.UNKNOWN.withDescription(
                     "auth: authentication failed, password was given for no password user");
@@ -128,21 +131,40 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
                 .build();
     }
 
-    /** Needs no quorum. A token from an outdated policy is invalid wherever that is known. */
+    /**
+     * A login needs no quorum, because a token from an outdated policy is invalid wherever that is
+     * known. A rejection does, because clients take it as final.
+     */
     private CompletableFuture<AuthenticateResponse> authenticate(
             AuthenticateRequest request, RequestContext context) {
+        AdmissionControl.earlyRelease().run(); // the passwords have their own queue
         return keySpace.currentHeader()
-                .thenCompose(header ->
-                        logIn(request, context)
-                                .thenApply(token ->
-                                        AuthenticateResponse.newBuilder()
-                                                .setHeader(header)
-                                                .setToken(token)
-                                                .build()));
+                .thenCompose(header -> {
+                    Policy policy = access.policy();
+                    return Futures.started(() -> logIn(request, policy, context))
+                            .exceptionallyCompose(error -> confirm(error, request, policy, context))
+                            .thenApply(token ->
+                                    AuthenticateResponse.newBuilder()
+                                            .setHeader(header)
+                                            .setToken(token)
+                                            .build());
+                });
     }
 
-    private CompletableFuture<String> logIn(AuthenticateRequest request, RequestContext context) {
-        Policy policy = access.policy();
+    private CompletableFuture<String> confirm(
+            Throwable rejection, AuthenticateRequest request, Policy used, RequestContext context) {
+        if (EtcdError.TOO_MANY_REQUESTS.isCauseOf(rejection)) {
+            return CompletableFuture.failedFuture(rejection);
+        }
+        return keySpace.state(CONFIRMATION)
+                .thenCompose(unused ->
+                        used.isOlderThan(access.policy().version())
+                                ? logIn(request, access.policy(), context)
+                                : CompletableFuture.failedFuture(rejection));
+    }
+
+    private CompletableFuture<String> logIn(
+            AuthenticateRequest request, Policy policy, RequestContext context) {
         if (!access.isOpen() && isClusterToken(request, policy)) {
             return CompletableFuture.completedFuture(request.getPassword().strip());
         }

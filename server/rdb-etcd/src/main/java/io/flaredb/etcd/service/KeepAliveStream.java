@@ -1,5 +1,7 @@
 package io.flaredb.etcd.service;
 
+import com.google.common.collect.Iterables;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.KeySpaceRequest;
 import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
@@ -11,6 +13,8 @@ import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
@@ -24,7 +28,8 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
     private final Executor loop;
     private final RequestContext context;
 
-    private LeaseRenewal.Builder waiting = LeaseRenewal.newBuilder();
+    private final List<Long> waiting = new ArrayList<>(); // including those being renewed
+    private int maxBatch = EtcdStoreExtension.MAX_RENEWALS;
     private boolean renewing;
     private boolean halfClosed;
     private boolean ended;
@@ -47,7 +52,7 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
 
     @Override
     public void onNext(LeaseKeepAliveRequest request) {
-        waiting.addIds(request.getID());
+        waiting.add(request.getID());
         proceed();
     }
 
@@ -66,14 +71,14 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
         if (ended || renewing) {
             return;
         }
-        if (waiting.getIdsCount() > 0 && call.isReady()) {
-            LeaseRenewal renewal = waiting.build();
-            waiting = LeaseRenewal.newBuilder();
+        if (!waiting.isEmpty() && call.isReady()) {
+            LeaseRenewal renewal =
+                    LeaseRenewal.newBuilder().addAllIds(Iterables.limit(waiting, maxBatch)).build();
             renewing = true;
             keySpace.execute(KeySpaceRequest.newBuilder().setLeaseRenewal(renewal).build(), context)
                     .whenCompleteAsync(
                             (response, error) -> onRenewed(renewal, response, error), loop);
-        } else if (waiting.getIdsCount() == 0 && halfClosed) {
+        } else if (waiting.isEmpty() && halfClosed) {
             ended = true;
             call.onCompleted();
         }
@@ -83,6 +88,13 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
             LeaseRenewal renewal, KeySpaceResponse response, @Nullable Throwable error) {
         renewing = false;
         if (ended) {
+            return;
+        }
+        if (error != null
+                && renewal.getIdsCount() > 1
+                && EtcdError.PERMISSION_DENIED.isCauseOf(error)) {
+            maxBatch = 1; // as in etcd, the leases before the denied one are renewed
+            proceed();
             return;
         }
         if (error != null) {
@@ -99,6 +111,7 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
                             .setTTL(response.getRenewedLeases().getTtls(i))
                             .build());
         }
+        waiting.subList(0, renewal.getIdsCount()).clear();
         call.request(renewal.getIdsCount());
         proceed();
     }

@@ -23,6 +23,7 @@ import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import io.grpc.StatusException;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
@@ -100,14 +101,16 @@ public final class KeySpaceAccess {
         if (credential.isEmpty()) {
             throw EtcdError.USER_EMPTY.exception();
         }
-        boolean isCertificate = credential.startsWith(CallerIdentity.COMMON_NAME);
-        User user =
-                isCertificate
-                        ? current.find(credential.substring(CallerIdentity.COMMON_NAME.length()))
-                        : tokens.userOf(credential, current);
+        if (credential.startsWith(CallerIdentity.COMMON_NAME)) {
+            // As in etcd, an unknown name may do what needs no role, such as a health check.
+            String name = credential.substring(CallerIdentity.COMMON_NAME.length());
+            return current.permissionsOf(
+                    Objects.requireNonNullElse(
+                            current.find(name), User.newBuilder().setName(name).build()));
+        }
+        User user = tokens.userOf(credential, current);
         if (user == null) {
-            throw (isCertificate ? EtcdError.PERMISSION_DENIED : EtcdError.INVALID_AUTH_TOKEN)
-                    .exception();
+            throw EtcdError.INVALID_AUTH_TOKEN.exception();
         }
         return current.permissionsOf(user);
     }
@@ -207,7 +210,7 @@ public final class KeySpaceAccess {
                                 : CompletableFuture.completedFuture(response));
     }
 
-    /** Concurrent calls share a load, and start another one if its result is too old for them. */
+    /** Concurrent calls share a load, and start another one if it fails or is too old for them. */
     private CompletableFuture<?> catchUp(PolicyVersion version, ReplicaRoute route) {
         if (version.getNumber() == 0) {
             update(version, AuthPolicy.getDefaultInstance());
@@ -227,13 +230,9 @@ public final class KeySpaceAccess {
                         throw EtcdError.AUTH_OLD_REVISION.exception();
                     }
                 })
-                .whenComplete((unused, error) -> {
+                .whenComplete((unused, unused2) -> {
                     load.set(null);
-                    if (error == null) {
-                        own.complete(true);
-                    } else {
-                        own.completeExceptionally(error);
-                    }
+                    own.complete(true);
                 });
     }
 

@@ -33,37 +33,48 @@ class PasswordsTest {
         return () -> CallerIdentity.ANONYMOUS.from(new InetSocketAddress("192.0.2." + host, 1));
     }
 
-    /** Returns when the check waits or has been rejected. */
+    /** Returns when the check waits. */
     private CompletableFuture<Boolean> queue(ByteString password, int host) {
         CompletableFuture<Boolean> result = passwords.matches(password, HASH, from(host));
-        while (!result.isDone() && threads.getLast().getState() != Thread.State.WAITING) {
+        while (threads.getLast().getState() != Thread.State.WAITING) {
             Thread.yield();
         }
         return result;
     }
 
-    @Test
-    void addressHasOneTurnAndABoundedQueue() {
-        cpus.acquireUninterruptibly();
-        var guesses = IntStream.range(0, 4).mapToObj(unused -> queue(WRONG, 1)).toList();
-        var other = queue(SECRET, 2);
-
-        assertThat(cpus.getQueueLength()).isEqualTo(2);
-        assertThatThrownBy(guesses.getLast()::join).hasMessageContaining("too many requests");
-        cpus.release();
-        assertThat(other.join()).isTrue();
-        assertThat(guesses.subList(0, 3)).noneMatch(CompletableFuture::join);
+    private void assertRejected(ByteString password, int host) {
+        assertThatThrownBy(() -> passwords.matches(password, HASH, from(host)))
+                .hasMessageContaining("too many requests");
     }
 
     @Test
-    void knownPasswordIsAcceptedWhileTheQueueIsFull() {
+    void addressHasOneTurnAndABoundedQueue() {
+        cpus.acquireUninterruptibly();
+        var guesses = List.of(queue(WRONG, 1), queue(WRONG, 1));
+        assertRejected(WRONG, 1);
+        var other = queue(SECRET, 2);
+
+        assertThat(cpus.getQueueLength()).isEqualTo(2);
+        cpus.release();
+        assertThat(other.join()).isTrue();
+        assertThat(guesses).noneMatch(CompletableFuture::join);
+    }
+
+    @Test
+    void knownPasswordNeedsNoCpuButAPlaceInTheQueue() {
         assertThat(passwords.matches(SECRET, HASH, from(1)).join()).isTrue();
         cpus.acquireUninterruptibly();
-        var guesses = IntStream.range(0, 9).mapToObj(host -> queue(WRONG, host)).toList();
+        var guesses =
+                IntStream.of(1, 1, 2, 2, 3, 4, 5).mapToObj(host -> queue(WRONG, host)).toList();
 
-        assertThatThrownBy(guesses.getLast()::join).hasMessageContaining("too many requests");
-        assertThat(passwords.matches(SECRET, HASH, from(1))).isCompletedWithValue(true);
+        assertRejected(SECRET, 1);
+        assertRejected(SECRET, 3);
+        assertThat(passwords.matches(SECRET, HASH, from(6))).isCompletedWithValue(true);
+        var last = queue(WRONG, 6);
+        assertRejected(SECRET, 7);
         cpus.release();
+        assertThat(guesses).noneMatch(CompletableFuture::join);
+        assertThat(last.join()).isFalse();
     }
 
     @Test

@@ -560,6 +560,7 @@ class EtcdAccessTest {
             app.put("app/a");
             assertDenied(() -> app.put("other"));
             assertDenied(() -> installer.put("app/a"));
+            installer.maintenance().alarm(AlarmRequest.getDefaultInstance());
             assertThatThrownBy(() -> named.apply("").put("app/a")).hasMessage(NO_USER);
             assertThatThrownBy(() -> app.withToken("CN=root").put("app/a"))
                     .hasMessage(INVALID_TOKEN);

@@ -58,6 +58,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Tests etcd's users without TLS. Each test has its own key space. Changes go through the store
@@ -283,8 +285,43 @@ class EtcdAuthTest {
     }
 
     @Test
-    void leaseNeedsThePermissionForAllItsKeys() throws Exception {
+    void grantAppliesToTheKeysOfALeaseOnAnotherNodeAtOnce() {
         TestCaller root = enableWithApp();
+        root.leases().leaseGrant(LeaseGrantRequest.newBuilder().setID(1).setTTL(600).build());
+        root.kv().put(put("more", "").setLease(1).build());
+        TestCaller app = remote.as("app");
+
+        root.grant("app", Permission.Type.WRITE, "more", "");
+
+        app.leases().leaseRevoke(LeaseRevokeRequest.newBuilder().setID(1).build());
+    }
+
+    @Test
+    void leasesBeforeADeniedOneAreRenewed() throws Exception {
+        TestCaller root = enableWithApp();
+        for (long id = 1; id <= 2; id++) {
+            root.leases().leaseGrant(LeaseGrantRequest.newBuilder().setID(id).setTTL(600).build());
+        }
+        root.kv().put(put("foreign", "").setLease(2).build());
+        var renewals = LeaseGrpc.newBlockingV2Stub(remote.as("app").channel()).leaseKeepAlive();
+
+        for (long id : new long[] {1, 1, 1, 1, 2}) {
+            renewals.write(LeaseKeepAliveRequest.newBuilder().setID(id).build());
+        }
+
+        for (int i = 0; i < 4; i++) {
+            assertThat(renewals.read().getTTL()).isEqualTo(600);
+        }
+        assertThatThrownBy(renewals::read).hasMessage(DENIED);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 20})
+    void leaseNeedsThePermissionForAllItsKeys(int furtherGrants) throws Exception {
+        TestCaller root = enableWithApp();
+        for (int i = 0; i < furtherGrants; i++) {
+            root.grant("app", Permission.Type.READWRITE, "b" + i, "");
+        }
         TestCaller app = remote.as("app");
         long lease =
                 root.leases()

@@ -60,7 +60,8 @@ public sealed interface ExtensionOperation {
      *     user at a time.
      * @param blockedSinceMillis the region time since which the state machine blocks such writes,
      *     or 0. Proposing a blocked write would only fill the log.
-     * @param audit describes an administrative action. Null for other writes.
+     * @param audit describes an administrative action, or returns null if it was not attempted.
+     *     Null for other writes.
      */
     record Update(
             Permissions permissions,
@@ -68,7 +69,7 @@ public sealed interface ExtensionOperation {
             boolean isExpensive,
             long blockedSinceMillis,
             Function<CommandResult.Opaque, ByteString> response,
-            @Nullable Function<CommandResult.Opaque, AuditEntry> audit)
+            @Nullable Function<CommandResult.Opaque, @Nullable AuditEntry> audit)
             implements ExtensionOperation {
         public Update withBlockedSince(long millis) {
             return new Update(permissions, command, isExpensive, millis, response, audit);

@@ -166,12 +166,14 @@ final class ExtensionOperations {
             ExtensionOperation.Update update,
             CallerIdentity caller) {
         Function<CommandResult.Opaque, ByteString> response = update.response();
-        Function<CommandResult.Opaque, ExtensionOperation.AuditEntry> audit = update.audit();
+        Function<CommandResult.Opaque, ExtensionOperation.@Nullable AuditEntry> audit =
+                update.audit();
         Bytes prefix = scope.firstKey();
         Function<CommandResult.Opaque, ExtensionResponse> respond =
                 opaque -> {
-                    if (audit != null) {
-                        ExtensionOperation.AuditEntry entry = audit.apply(opaque);
+                    ExtensionOperation.AuditEntry entry =
+                            audit == null ? null : audit.apply(opaque);
+                    if (entry != null) {
                         authorizer.audit(
                                 entry.operation(), caller, entry.arguments(), entry.result());
                     }

@@ -324,8 +324,10 @@ class EtcdAuthDifferentialIT {
         }
     }
 
-    private void useLease(String user) {
-        String caller = isEtcd37 || !user.isEmpty() ? user : ROOT;
+    private void useLease(String caller) {
+        if (!isEtcd37 && !etcd.tokens().containsKey(caller)) {
+            return;
+        }
         long id = 1L + random.nextInt(2);
         switch (random.nextInt(isEtcd37 ? 9 : 6)) {
             case 0, 1 ->
