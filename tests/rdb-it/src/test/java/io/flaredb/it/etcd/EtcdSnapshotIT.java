@@ -122,9 +122,9 @@ class EtcdSnapshotIT {
             succeed(etcdctl(node, "--user=root:r", "user", "grant-role", "new", "app"));
             succeed(etcdctl(node, "--user=root:r", "snapshot", "save", file.toString()));
             try (EtcdEndpoint back = restore(file, "back")) {
-                back.awaitVersion();
-                assertPermissions(back.address());
+                // This waits for the server. Status needs a user in newer versions.
                 etcdctl(back, "--user=new:n", "put", "app/new", "");
+                assertPermissions(back.address());
             }
         }
     }
