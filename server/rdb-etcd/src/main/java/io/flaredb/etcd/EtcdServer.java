@@ -116,7 +116,7 @@ public final class EtcdServer implements AutoCloseable {
                                         .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
                         .toList();
         EtcdAuthenticator authenticator = new EtcdAuthenticator(keySpace);
-        metrics = new EtcdMetrics(keySpace, node.engine().replicas());
+        metrics = new EtcdMetrics(keySpace, node.engine().replicas(), terminator::hasLostQuorum);
         RpcMetrics calls = new RpcMetrics(environment.meterRegistry(), metrics.newCallObserver());
         server =
                 new SecondaryPort(

@@ -139,7 +139,7 @@ public final class EtcdStateMachine implements StateMachineExtension {
                 update.saveState();
                 return result;
             } catch (EtcdException e) {
-                return retain(e.toResponse());
+                return retain(ReplicaChecks.responseTo(e, request, update.state()));
             } catch (EntryAllowance.ExpensiveWriteException ignored) {
                 return retain(KeySpaceResponse.newBuilder().setIsExpensive(true).build());
             }

@@ -14,6 +14,7 @@ import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.SecureRandom;
 import java.util.concurrent.CompletableFuture;
@@ -23,10 +24,11 @@ import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.bouncycastle.crypto.generators.OpenBSDBCrypt;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Computes and checks bcrypt hashes on a bounded share of the CPUs. The callers' IP addresses take
- * turns, so guesses from one address hardly delay the others. Thread-safe.
+ * Computes and checks bcrypt hashes on a bounded share of the CPUs. The pairs of IP address and
+ * user take turns, so guesses hardly delay the logins of another address or user. Thread-safe.
  */
 public final class Passwords {
     /** The default of etcd. A hash takes about 70 ms, and each step doubles that. */
@@ -46,11 +48,14 @@ public final class Passwords {
     private static final Semaphore CPUS =
             new Semaphore(Math.max(1, Runtime.getRuntime().availableProcessors() / 4), true);
 
+    /** The calls from one IP address for one user. */
+    private record Source(@Nullable InetAddress address, ByteString hash) {}
+
     private final Executor threads;
     private final Semaphore cpus;
     private final int maxWaiting;
-    private final Multiset<Object> waiting = HashMultiset.create(); // guarded by this
-    private final LoadingCache<Object, Semaphore> turns =
+    private final Multiset<Source> waiting = HashMultiset.create(); // guarded by this
+    private final LoadingCache<Source, Semaphore> turns =
             CacheBuilder.newBuilder()
                     .weakValues()
                     .build(CacheLoader.from(() -> new Semaphore(1, true)));
@@ -96,7 +101,7 @@ public final class Passwords {
         }
         byte[] salt = newKey().substring(0, SALT_BYTES).toByteArray();
         return run(
-                enter(call),
+                enter(call, ByteString.EMPTY),
                 () ->
                         ByteString.copyFromUtf8(
                                 OpenBSDBCrypt.generate("2a", password.toByteArray(), salt, COST)));
@@ -118,15 +123,15 @@ public final class Passwords {
                 password.substring(0, Math.min(password.size(), MAX_PASSWORD_BYTES)).toByteArray();
         HashCode login =
                 fingerprints.newHasher().putBytes(hash.toByteArray()).putBytes(used).hash();
-        Object address = enter(call);
+        Source source = enter(call, hash);
         // Each miss takes a place in the queue and is hashed, also after a cancellation. Otherwise
         // the cache would test guesses at the speed of the network.
         if (verified.getIfPresent(login) != null) {
-            leave(address);
+            leave(source);
             return CompletableFuture.completedFuture(true);
         }
         return run(
-                address,
+                source,
                 () -> {
                     // An earlier call in the queue may have had the same password.
                     if (verified.getIfPresent(login) == null
@@ -138,26 +143,28 @@ public final class Passwords {
                 });
     }
 
-    /** The second half of the queue is for addresses that have no other call in it. */
-    private synchronized Object enter(RequestContext call) {
-        Object address =
-                call.caller().address() instanceof InetSocketAddress remote
-                        ? remote.getAddress()
-                        : "";
+    /** The second half of the queue is for sources that have no other call in it. */
+    private synchronized Source enter(RequestContext call, ByteString hash) {
+        Source source =
+                new Source(
+                        call.caller().address() instanceof InetSocketAddress remote
+                                ? remote.getAddress()
+                                : null,
+                        hash);
         int share = waiting.size() < maxWaiting / 2 ? maxWaiting / 4 : 1;
-        if (waiting.size() >= maxWaiting || waiting.count(address) >= share) {
+        if (waiting.size() >= maxWaiting || waiting.count(source) >= share) {
             throw EtcdError.TOO_MANY_REQUESTS.exception();
         }
-        waiting.add(address);
-        return address;
+        waiting.add(source);
+        return source;
     }
 
-    private synchronized void leave(Object address) {
-        waiting.remove(address);
+    private synchronized void leave(Source source) {
+        waiting.remove(source);
     }
 
-    private <T> CompletableFuture<T> run(Object address, Supplier<T> work) {
-        Semaphore turn = turns.getUnchecked(address);
+    private <T> CompletableFuture<T> run(Source source, Supplier<T> work) {
+        Semaphore turn = turns.getUnchecked(source);
         return CompletableFuture.supplyAsync(
                 () -> {
                     turn.acquireUninterruptibly();
@@ -167,7 +174,7 @@ public final class Passwords {
                     } finally {
                         cpus.release();
                         turn.release();
-                        leave(address);
+                        leave(source);
                     }
                 },
                 threads);

@@ -37,17 +37,12 @@ public final class ReplicaChecks {
                 .build();
     }
 
-    /** Returns whether a request was authorized with a policy that is too old for it. */
+    /** Returns whether a request was authorized with a policy that may have allowed too much. */
     public static boolean isOutdated(KeySpaceRequest request, KeySpaceStateOrBuilder state) {
         if (!request.hasAuthorization()) {
             return false;
         }
-        // The node cannot reconsider a denial by checkLease, so that needs the later grants too.
-        long number =
-                request.getAuthorization().getForbiddenCount() > 0
-                        ? state.getPolicyNumber()
-                        : state.getRevocationNumber();
-        var required = versionOf(state).toBuilder().setNumber(number).build();
+        var required = versionOf(state).toBuilder().setNumber(state.getRevocationNumber()).build();
         return VERSION_ORDER.compare(request.getAuthorization().getPolicy(), required) < 0;
     }
 
@@ -57,6 +52,17 @@ public final class ReplicaChecks {
                 .setIsAuthorizationOutdated(true)
                 .setPolicyVersion(versionOf(state))
                 .build();
+    }
+
+    /** Returns the response to a failed request. A later grant may overrule {@link #checkLease}. */
+    public static KeySpaceResponse responseTo(
+            EtcdException failure, KeySpaceRequest request, KeySpaceStateOrBuilder state) {
+        Authorization authorization = request.getAuthorization();
+        return authorization.getForbiddenCount() > 0
+                        && EtcdError.PERMISSION_DENIED.isCauseOf(failure)
+                        && VERSION_ORDER.compare(authorization.getPolicy(), versionOf(state)) < 0
+                ? outdated(state)
+                : failure.toResponse();
     }
 
     /** Returns the leases that a write renews or revokes, or to which it may attach a key. */

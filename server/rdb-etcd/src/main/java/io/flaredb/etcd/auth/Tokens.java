@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * not seen it for five minutes. Thread-safe.
  */
 public final class Tokens {
-    private static final Duration MAX_IDLE_TIME = Duration.ofMinutes(5);
+    public static final Duration MAX_IDLE_TIME = Duration.ofMinutes(5);
     private static final int MAX_IN_USE = 65_536;
 
     /** The user, the policy number, the time of issue in milliseconds, and the signature. */

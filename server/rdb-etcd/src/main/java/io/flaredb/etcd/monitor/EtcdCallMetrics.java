@@ -88,7 +88,8 @@ final class EtcdCallMetrics implements RpcMetrics.CallObserver {
         String name = String.valueOf(method.getBareMethodName());
         String type =
                 switch (method.getType()) {
-                    case UNARY -> "unary";
+                    // This server treats RangeStream as unary, but etcd's alerts must not.
+                    case UNARY -> name.equals("RangeStream") ? "server_stream" : "unary";
                     case CLIENT_STREAMING -> "client_stream";
                     case SERVER_STREAMING -> "server_stream";
                     case BIDI_STREAMING, UNKNOWN -> "bidi_stream";

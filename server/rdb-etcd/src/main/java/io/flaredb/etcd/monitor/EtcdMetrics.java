@@ -1,9 +1,8 @@
 package io.flaredb.etcd.monitor;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.flaredb.etcd.mvcc.EtcdError;
-import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.KeySpaceResponse;
 import io.flaredb.etcd.proto.StatusRequest;
 import io.flaredb.etcd.proto.StatusResponse;
 import io.flaredb.etcd.service.KeySpaceClient;
@@ -13,7 +12,6 @@ import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.ReplicaStorage;
-import io.grpc.Status;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Timer;
@@ -23,6 +21,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -39,6 +38,8 @@ public final class EtcdMetrics implements AutoCloseable {
     private static final KeySpaceRequest STATUS =
             KeySpaceRequest.newBuilder().setStatus(StatusRequest.getDefaultInstance()).build();
 
+    private static final KeySpaceResponse NO_STATUS = KeySpaceResponse.getDefaultInstance();
+
     private static final Duration[] FSYNC_BUCKETS =
             IntStream.range(0, 14)
                     .mapToObj(i -> Duration.ofMillis(1L << i))
@@ -48,6 +49,7 @@ public final class EtcdMetrics implements AutoCloseable {
             new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     private final KeySpaceClient keySpace;
     private final ReplicaStorage storage;
+    private final BooleanSupplier hasLostQuorum;
     private final Counter leaderChanges;
     private final AtomicLong countedTerm = new AtomicLong();
     private final Runnable stopObservingFsyncs;
@@ -60,7 +62,9 @@ public final class EtcdMetrics implements AutoCloseable {
 
     private @Nullable RaftGroup<?> observedGroup; // confined to the one scrape that is running
 
-    public EtcdMetrics(KeySpaceClient keySpace, ReplicaStorage storage) {
+    public EtcdMetrics(
+            KeySpaceClient keySpace, ReplicaStorage storage, BooleanSupplier hasLostQuorum) {
+        this.hasLostQuorum = hasLostQuorum;
         this.keySpace = keySpace;
         this.storage = storage;
         leaderChanges =
@@ -98,12 +102,12 @@ public final class EtcdMetrics implements AutoCloseable {
     }
 
     private HttpReply collect() {
-        Sample sample = sample();
+        StatusResponse status = status();
         RegionPeer replica = keySpace.replica();
         boolean hasLeader;
         if (replica == null) {
-            hasLeader = sample.hasResponded();
-            if (hasLeader) {
+            hasLeader = !hasLostQuorum.getAsBoolean();
+            if (status != null) {
                 countLeader(keySpace.header(0).getRaftTerm());
             }
         } else {
@@ -117,7 +121,6 @@ public final class EtcdMetrics implements AutoCloseable {
                     "etcd.server.is.leader",
                     "1 if this node is the leader",
                     () -> replica != null && replica.isLeader());
-            StatusResponse status = sample.status();
             if (status != null) {
                 gauges.gauge(
                         "etcd.mvcc.db.total.size.in.bytes",
@@ -134,26 +137,14 @@ public final class EtcdMetrics implements AutoCloseable {
         }
     }
 
-    /**
-     * The result of a status request to this node's replica, or else to the leader.
-     *
-     * @param hasResponded also true if it was rejected because of overload or an import
-     */
-    private record Sample(boolean hasResponded, @Nullable StatusResponse status) {}
-
-    private Sample sample() {
-        CompletableFuture<Sample> sample =
+    /** Returns the status of this node's replica, or else of the leader, or null. */
+    private @Nullable StatusResponse status() {
+        CompletableFuture<KeySpaceResponse> response =
                 keySpace.readReplica(STATUS, KeySpaceClient.asNode(STATUS_TIMEOUT))
-                        .thenApply(response -> new Sample(true, response.getStatus()))
-                        .exceptionally(error -> new Sample(isRejection(error), null));
-        return keySpace.scheduler()
-                .completeOnTimeout(sample, new Sample(false, null), STATUS_TIMEOUT)
-                .join();
-    }
-
-    private static boolean isRejection(Throwable error) {
-        return EtcdError.TOO_MANY_REQUESTS.isCauseOf(error)
-                || MvccReader.IMPORTING.equals(Status.fromThrowable(error).getDescription());
+                        .exceptionally(unused -> NO_STATUS);
+        KeySpaceResponse result =
+                keySpace.scheduler().completeOnTimeout(response, NO_STATUS, STATUS_TIMEOUT).join();
+        return result.hasStatus() ? result.getStatus() : null;
     }
 
     /** A listener also sees the leaders between two scrapes. */

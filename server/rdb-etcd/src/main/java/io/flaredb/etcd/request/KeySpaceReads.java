@@ -395,7 +395,7 @@ final class KeySpaceReads {
             }
             return response.build().toByteString();
         } catch (EtcdException e) {
-            return e.toResponse().toByteString();
+            return ReplicaChecks.responseTo(e, request, state).toByteString();
         }
     }
 

@@ -137,12 +137,17 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
      */
     private CompletableFuture<AuthenticateResponse> authenticate(
             AuthenticateRequest request, RequestContext context) {
-        AdmissionControl.earlyRelease().run(); // the passwords have their own queue
+        Runnable releaseAdmission = AdmissionControl.earlyRelease();
         return keySpace.currentHeader()
                 .thenCompose(header -> {
                     Policy policy = access.policy();
-                    return Futures.started(() -> logIn(request, policy, context))
-                            .exceptionallyCompose(error -> confirm(error, request, policy, context))
+                    CompletableFuture<String> login =
+                            Futures.started(() -> logIn(request, policy, context));
+                    if (!login.isDone()) {
+                        releaseAdmission.run(); // it waits in the bounded queue of the passwords
+                    }
+                    return login.exceptionallyCompose(
+                                    error -> confirm(error, request, policy, context))
                             .thenApply(token ->
                                     AuthenticateResponse.newBuilder()
                                             .setHeader(header)

@@ -1,9 +1,11 @@
 package io.flaredb.etcd.service;
 
+import io.flaredb.etcd.auth.KeySpaceUser;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AlarmResponse;
 import io.flaredb.etcd.proto.AlarmType;
+import io.flaredb.etcd.proto.DefragmentRequest;
 import io.flaredb.etcd.proto.DefragmentResponse;
 import io.flaredb.etcd.proto.DowngradeInfo;
 import io.flaredb.etcd.proto.HashKVRequest;
@@ -63,13 +65,20 @@ public final class EtcdMaintenanceService implements BindableService {
                                 ServerCalls.asyncServerStreamingCall(snapshots))
                         .addMethod(
                                 MaintenanceGrpc.getDefragmentMethod(),
-                                binder.unary((unused, context) ->
-                                        keySpace.requireAdmin("EtcdDefragment", context)
-                                                .thenApply(unused2 ->
-                                                        DefragmentResponse.getDefaultInstance()))),
+                                binder.unary(this::defragment)),
                 Map.of(
                         MaintenanceGrpc.getDowngradeMethod(),
                         "'flaredb store list' shows the versions of the nodes"));
+    }
+
+    private CompletableFuture<DefragmentResponse> defragment(
+            DefragmentRequest request, RequestContext context) {
+        return keySpace.readReplica(KeySpaceClient.STATE, context)
+                .thenApply(unused -> {
+                    keySpace.access()
+                            .require("EtcdDefragment", context.caller(), KeySpaceUser::isAdmin);
+                    return DefragmentResponse.getDefaultInstance();
+                });
     }
 
     private CompletableFuture<StatusResponse> status(

@@ -112,6 +112,9 @@ final class KeepAliveStream implements StreamObserver<LeaseKeepAliveRequest> {
                             .build());
         }
         waiting.subList(0, renewal.getIdsCount()).clear();
+        if (waiting.isEmpty()) {
+            maxBatch = EtcdStoreExtension.MAX_RENEWALS;
+        }
         call.request(renewal.getIdsCount());
         proceed();
     }

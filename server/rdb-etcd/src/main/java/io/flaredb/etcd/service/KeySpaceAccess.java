@@ -39,6 +39,9 @@ public final class KeySpaceAccess {
     /** Each further attempt follows another withdrawal of access. */
     private static final int MAX_ATTEMPTS = 256;
 
+    /** The first load that a call shares may have started before the version that it needs. */
+    private static final int MAX_LOADS = 3;
+
     private static final RequestContext LOAD = KeySpaceClient.asNode(Duration.ofSeconds(5));
     private static final KeySpaceRequest READ_POLICY =
             KeySpaceRequest.newBuilder().setReadPolicy(true).build();
@@ -205,23 +208,26 @@ public final class KeySpaceAccess {
         return route.send(request, context)
                 .thenCompose(response ->
                         policy().isOlderThan(response.getPolicyVersion())
-                                ? catchUp(response.getPolicyVersion(), route)
+                                ? catchUp(response.getPolicyVersion(), route, 1)
                                         .thenApply(unused -> response)
                                 : CompletableFuture.completedFuture(response));
     }
 
     /** Concurrent calls share a load, and start another one if it fails or is too old for them. */
-    private CompletableFuture<?> catchUp(PolicyVersion version, ReplicaRoute route) {
+    private CompletableFuture<?> catchUp(PolicyVersion version, ReplicaRoute route, int attempt) {
         if (version.getNumber() == 0) {
             update(version, AuthPolicy.getDefaultInstance());
         }
         if (!policy().isOlderThan(version)) {
             return CompletableFuture.completedFuture(true);
         }
+        if (attempt > MAX_LOADS) {
+            throw EtcdError.TIMED_OUT.exception();
+        }
         CompletableFuture<Boolean> own = new CompletableFuture<>();
         CompletableFuture<?> running = load.compareAndExchange(null, own);
         if (running != null) {
-            return running.thenCompose(unused -> catchUp(version, route));
+            return running.thenCompose(unused -> catchUp(version, route, attempt + 1));
         }
         return Futures.started(() -> route.send(READ_POLICY, LOAD))
                 .thenAccept(response -> {

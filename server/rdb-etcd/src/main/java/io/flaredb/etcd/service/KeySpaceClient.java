@@ -33,7 +33,6 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -353,15 +352,12 @@ public final class KeySpaceClient {
 
     /** Returns whether this store has a replica of the key space that knows a leader. */
     boolean knowsLeader() {
-        return replicas().anyMatch(region -> region.state().leader() != null);
+        RegionPeer replica = replica();
+        return replica != null && replica.state().leader() != null;
     }
 
     public boolean hasReplica() {
-        return replicas().findAny().isPresent();
-    }
-
-    private Stream<RegionPeer> replicas() {
-        return node.regions().stream().filter(each -> each.range().contains(namespace.prefix()));
+        return replica() != null;
     }
 
     private KeySpaceResponse unwrap(ExtensionResponse envelope) {

@@ -1,6 +1,7 @@
 package io.flaredb.etcd.service;
 
 import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.rpc.StreamRegistry;
 import io.flaredb.server.request.RequestContext;
 import io.grpc.BindableService;
@@ -13,6 +14,7 @@ import io.grpc.ServerInterceptors;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Probes for a leader of the key space, and rejects or ends the calls with the metadata {@code
@@ -102,16 +104,17 @@ public final class StreamTerminator implements ServerInterceptor, AutoCloseable 
         if (hasLostQuorum()) {
             needingLeader.closeOpen();
         }
-        var unused =
-                keySpace.state(PROBE)
-                        .whenComplete((unused2, error) -> {
-                            // Overload is no outage, and reconnecting clients would add to it.
-                            if (error == null
-                                    || Status.fromThrowable(error).getCode()
-                                            == Status.Code.RESOURCE_EXHAUSTED) {
-                                probesSinceSuccess.set(0);
-                            }
-                        });
+        var unused = keySpace.state(PROBE).whenComplete((unused2, error) -> onProbed(error));
+    }
+
+    private void onProbed(@Nullable Throwable error) {
+        Status status = error == null ? Status.OK : Status.fromThrowable(error);
+        if (status.isOk() || MvccReader.IMPORTING.equals(status.getDescription())) {
+            probesSinceSuccess.set(0);
+        } else if (status.getCode() == Status.Code.RESOURCE_EXHAUSTED && !keySpace.hasReplica()) {
+            // Overload is no outage, but it may be this node's own, so it proves no leader either.
+            probesSinceSuccess.updateAndGet(probes -> Math.max(0, probes - 1));
+        }
     }
 
     @Override

@@ -101,7 +101,8 @@ final class HistoryClient {
                                 : keySpace.state(CONTEXT),
                 state -> {
                     readingState = false;
-                    newestRevision = Math.max(newestRevision, state.getRevision());
+                    // An import can lower the revision.
+                    newestRevision = Math.max(isStale ? newestRevision : 0, state.getRevision());
                     result.complete(
                             isStale
                                     ? state.toBuilder().setRevision(newestRevision).build()

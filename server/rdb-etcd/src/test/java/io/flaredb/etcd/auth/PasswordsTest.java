@@ -55,8 +55,10 @@ class PasswordsTest {
         var other = queue(SECRET, 2);
 
         assertThat(cpus.getQueueLength()).isEqualTo(2);
+        var otherUser = passwords.hash(SECRET, from(1));
         cpus.release();
         assertThat(other.join()).isTrue();
+        assertThat(otherUser.join().toStringUtf8()).startsWith("$2a$10$");
         assertThat(guesses).noneMatch(CompletableFuture::join);
     }
 

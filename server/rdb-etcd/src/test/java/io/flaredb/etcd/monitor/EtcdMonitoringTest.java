@@ -28,7 +28,6 @@ import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -58,6 +57,7 @@ class EtcdMonitoringTest {
             space.kv().put(put("secret", "x".repeat(100_000)).build());
             assertThatThrownBy(() -> space.kv().range(get("k").setRevision(99).build()))
                     .hasMessageContaining("future revision");
+            space.kv().rangeStream(get("k").build()).forEachRemaining(unused -> {});
 
             awaitSeries(
                     space.address(),
@@ -69,6 +69,9 @@ class EtcdMonitoringTest {
                     "# TYPE etcd_disk_wal_fsync_duration_seconds histogram",
                     "# TYPE grpc_server_handling_seconds histogram",
                     "grpc_server_started_total{" + kv("Put") + "} 1.0",
+                    "grpc_server_started_total{"
+                            + kv("RangeStream").replace("unary", "server_stream")
+                            + "} 1.0",
                     "grpc_server_handled_total{grpc_code=\"OK\"," + kv("Put") + "} 1.0",
                     "grpc_server_handled_total{grpc_code=\"OutOfRange\"," + kv("Range") + "} 1.0",
                     "grpc_server_handling_seconds_bucket{" + kv("Put") + ",le=\"+Inf\"} 1");
@@ -133,7 +136,7 @@ class EtcdMonitoringTest {
 
             ManagedChannel channel = TestKeySpace.connect(address);
             try {
-                var kv = KVGrpc.newBlockingStub(channel).withDeadlineAfter(2, TimeUnit.SECONDS);
+                var kv = KVGrpc.newBlockingStub(channel);
                 assertThatThrownBy(() -> kv.put(put("k", "v").build())).isNotNull();
             } finally {
                 channel.shutdownNow();
