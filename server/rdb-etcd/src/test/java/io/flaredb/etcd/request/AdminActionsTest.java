@@ -54,7 +54,7 @@ class AdminActionsTest {
                 .isNotNull();
     }
 
-    private static @Nullable Function<CommandResult.Opaque, AuditEntry> auditOf(
+    private static @Nullable Function<CommandResult.Opaque, @Nullable AuditEntry> auditOf(
             KeySpaceRequest.Builder request) {
         return AdminActions.auditOf(
                 request.build(),
