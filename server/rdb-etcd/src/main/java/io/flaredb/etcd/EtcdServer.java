@@ -116,7 +116,12 @@ public final class EtcdServer implements AutoCloseable {
                                         .guard(service, EtcdError.TOO_MANY_REQUESTS.status()))
                         .toList();
         EtcdAuthenticator authenticator = new EtcdAuthenticator(keySpace);
-        metrics = new EtcdMetrics(keySpace, node.engine().replicas(), terminator::hasLostQuorum);
+        metrics =
+                new EtcdMetrics(
+                        keySpace,
+                        node.engine().replicas(),
+                        terminator::hasLostQuorum,
+                        watches::watcherCount);
         RpcMetrics calls = new RpcMetrics(environment.meterRegistry(), metrics.newCallObserver());
         server =
                 new SecondaryPort(

@@ -284,6 +284,29 @@ class EtcdServerTest {
     }
 
     @Test
+    void transactionsNestFourteenLevelsDeep() {
+        var txn = TxnRequest.newBuilder();
+        var innermost = txn;
+        for (int level = 0; level < 14; level++) {
+            innermost = innermost.addSuccessBuilder().getRequestTxnBuilder();
+        }
+        innermost.addSuccessBuilder().setRequestPut(put("nested", "v".repeat(100_000)));
+
+        long revision = space.kv().txn(txn.build()).getHeader().getRevision();
+
+        assertThat(space.kv().range(get("nested").build()).getKvs(0).getModRevision())
+                .isEqualTo(revision);
+        innermost
+                .addSuccessBuilder()
+                .getRequestTxnBuilder()
+                .addSuccessBuilder()
+                .getRequestTxnBuilder()
+                .addSuccessBuilder();
+        assertThatThrownBy(() -> space.kv().txn(txn.build()))
+                .hasMessageContaining("the maximum is 32");
+    }
+
+    @Test
     void transactionReportsTheErrorOfItsFirstFailingOperation() {
         var future =
                 RequestOp.newBuilder().setRequestRange(get("absent").setRevision(Long.MAX_VALUE));

@@ -47,7 +47,7 @@ public final class BoundedDecoder<M extends Message> {
     public static final int MAX_IGNORED_FIELDS = 100;
 
     /** The maximum number of nesting levels below the top-level message. */
-    public static final int MAX_DEPTH = 16;
+    public static final int MAX_DEPTH = 32;
 
     private static final int MAX_REUSED_BUFFER_BYTES = 4 << 20;
 

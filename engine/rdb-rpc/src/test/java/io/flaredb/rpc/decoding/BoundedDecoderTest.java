@@ -65,8 +65,8 @@ class BoundedDecoderTest {
             nested = DescriptorProto.newBuilder().addNestedType(nested).build();
         }
 
-        assertRejected(nested.toByteArray(), "17 levels deep", "the maximum is 16");
-        assertRejected(hex("7b".repeat(100_000)), "17 levels deep");
+        assertRejected(nested.toByteArray(), "33 levels deep", "the maximum is 32");
+        assertRejected(hex("7b".repeat(100_000)), "33 levels deep");
     }
 
     @Test

@@ -22,6 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
+import java.util.function.IntSupplier;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -40,6 +41,14 @@ public final class EtcdMetrics implements AutoCloseable {
 
     private static final KeySpaceResponse NO_STATUS = KeySpaceResponse.getDefaultInstance();
 
+    /** The registry would remove the suffix {@code _total} from the name of a gauge. */
+    private static final String WATCHERS =
+            """
+            # HELP etcd_debugging_mvcc_watcher_total Watchers on this node
+            # TYPE etcd_debugging_mvcc_watcher_total gauge
+            etcd_debugging_mvcc_watcher_total\s\
+            """;
+
     private static final Duration[] FSYNC_BUCKETS =
             IntStream.range(0, 14)
                     .mapToObj(i -> Duration.ofMillis(1L << i))
@@ -50,6 +59,7 @@ public final class EtcdMetrics implements AutoCloseable {
     private final KeySpaceClient keySpace;
     private final ReplicaStorage storage;
     private final BooleanSupplier hasLostQuorum;
+    private final IntSupplier watchers;
     private final Counter leaderChanges;
     private final AtomicLong countedTerm = new AtomicLong();
     private final Runnable stopObservingFsyncs;
@@ -63,10 +73,14 @@ public final class EtcdMetrics implements AutoCloseable {
     private @Nullable RaftGroup<?> observedGroup; // confined to the one scrape that is running
 
     public EtcdMetrics(
-            KeySpaceClient keySpace, ReplicaStorage storage, BooleanSupplier hasLostQuorum) {
+            KeySpaceClient keySpace,
+            ReplicaStorage storage,
+            BooleanSupplier hasLostQuorum,
+            IntSupplier watchers) {
         this.hasLostQuorum = hasLostQuorum;
         this.keySpace = keySpace;
         this.storage = storage;
+        this.watchers = watchers;
         leaderChanges =
                 Counter.builder("etcd.server.leader.changes.seen")
                         .description("New leader terms that this node has seen")
@@ -133,7 +147,9 @@ public final class EtcdMetrics implements AutoCloseable {
                         "Size of the key space at which this node's disk would reject writes",
                         () -> (double) (status.getDbSize() + storage.diskSpace().writableBytes()));
             }
-            return HttpReply.metrics(registry.scrape());
+            // Scripts compare the values with whole numbers as etcd prints them.
+            String series = registry.scrape().replace(".0\n", "\n");
+            return HttpReply.metrics(series + WATCHERS + watchers.getAsInt() + "\n");
         }
     }
 

@@ -35,6 +35,9 @@ public final class EtcdMaintenanceService implements BindableService {
     /** etcd reports the versions of its cluster and its storage without a patch level. */
     public static final String MINOR_VERSION = "3.7.0";
 
+    /** Not 0, which clients cannot tell from a missing hash. */
+    private static final int EMPTY_HASH = 1;
+
     private final KeySpaceClient keySpace;
     private final CallBinder binder;
     private final EtcdSnapshotSender snapshots;
@@ -134,7 +137,7 @@ public final class EtcdMaintenanceService implements BindableService {
         CompletableFuture<HashKVResponse> result = new CompletableFuture<>();
         hashFrom(
                 HashPage.newBuilder().setRevision(request.getRevision()).build(),
-                0,
+                EMPTY_HASH,
                 context,
                 result);
         return result;

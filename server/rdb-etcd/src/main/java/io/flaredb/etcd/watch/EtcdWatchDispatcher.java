@@ -87,6 +87,10 @@ public final class EtcdWatchDispatcher implements AutoCloseable {
         return keySpace.limits();
     }
 
+    public int watcherCount() {
+        return feed.watcherCount();
+    }
+
     /** Opens a stream without watchers. The caller must close it. */
     public EtcdWatchStream open(CallerIdentity caller, EtcdWatchSink sink) {
         EtcdWatchStream stream = new EtcdWatchStream(this, caller, sink);

@@ -46,7 +46,7 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
     private ChangePosition sparseUntil = until;
     private @Nullable Lookahead lookahead;
     private long oversizedRevision;
-    private int silentIntervals;
+    private boolean hasSentInInterval;
 
     EtcdWatcher(
             long id,
@@ -248,13 +248,14 @@ final class EtcdWatcher implements CatchUpReader.Subscriber<ChangePosition> {
     }
 
     void onEventsSent() {
-        silentIntervals = 0;
+        hasSentInInterval = true;
     }
 
     /** Counts a progress interval. Returns whether a notification at a revision is due. */
     boolean endInterval(long revision) {
-        silentIntervals = Math.min(2, silentIntervals + 1); // the first one is incomplete
-        return wantsProgress && silentIntervals == 2 && !hasPending() && !isAheadOf(revision);
+        boolean wasIdle = !hasSentInInterval;
+        hasSentInInterval = false;
+        return wantsProgress && wasIdle && !hasPending() && !isAheadOf(revision);
     }
 
     boolean isAheadOf(long revision) {

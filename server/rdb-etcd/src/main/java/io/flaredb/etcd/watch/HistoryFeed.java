@@ -39,6 +39,7 @@ final class HistoryFeed {
     private long versionBase;
     private int watchersOfPrevious;
     private boolean polling;
+    private volatile int watcherCount;
 
     HistoryFeed(HistoryClient client, EtcdWatchLimits limits, Runnable onAdvance) {
         this.client = client;
@@ -56,9 +57,15 @@ final class HistoryFeed {
         return polling && revision() < revision;
     }
 
+    /** Any thread may call it. */
+    int watcherCount() {
+        return watcherCount;
+    }
+
     /** Adds a watcher. A stopped feed starts after the state's last complete revision. */
     void add(EtcdWatcher watcher, KeySpaceState state) {
         watchers.add(watcher);
+        watcherCount = watchers.size();
         index.add(watcher.range(), watcher);
         watchersOfPrevious += watcher.wantsPrevious() ? 1 : 0;
         if (!polling) {
@@ -72,6 +79,7 @@ final class HistoryFeed {
 
     void remove(EtcdWatcher watcher) {
         watchers.remove(watcher);
+        watcherCount = watchers.size();
         index.remove(watcher.range(), watcher);
         watchersOfPrevious -= watcher.wantsPrevious() ? 1 : 0;
     }

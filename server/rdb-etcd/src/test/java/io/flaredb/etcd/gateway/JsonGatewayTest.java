@@ -157,9 +157,9 @@ class JsonGatewayTest {
     @Test
     void rejectsJsonThatWouldTakeTooMuchMemory() throws Exception {
         for (String value :
-                List.of("[" + "0,".repeat(100_001) + "0]", "[".repeat(40) + "]".repeat(40))) {
+                List.of("[" + "0,".repeat(100_001) + "0]", "[".repeat(80) + "]".repeat(80))) {
             assertThat(post("/v3/kv/range", "{\"key\":\"YQ==\",\"x\":" + value + "}").body())
-                    .contains("more than 100000 elements or 32 levels");
+                    .contains("more than 100000 elements or 64 levels");
         }
     }
 

@@ -10,7 +10,9 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.etcd.EtcdServer;
 import io.flaredb.etcd.TestKeySpace;
 import io.flaredb.etcd.proto.KVGrpc;
+import io.flaredb.etcd.proto.WatchCreateRequest;
 import io.flaredb.etcd.proto.WatchGrpc;
+import io.flaredb.etcd.proto.WatchRequest;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -61,19 +63,19 @@ class EtcdMonitoringTest {
 
             awaitSeries(
                     space.address(),
-                    "etcd_server_has_leader 1.0",
-                    "etcd_server_is_leader 1.0",
+                    "etcd_server_has_leader 1",
+                    "etcd_server_is_leader 1",
                     "# TYPE etcd_server_leader_changes_seen_total counter",
-                    "etcd_server_leader_changes_seen_total 1.0",
-                    "etcd_server_proposals_failed_total 0.0",
+                    "etcd_server_leader_changes_seen_total 1",
+                    "etcd_server_proposals_failed_total 0",
                     "# TYPE etcd_disk_wal_fsync_duration_seconds histogram",
                     "# TYPE grpc_server_handling_seconds histogram",
-                    "grpc_server_started_total{" + kv("Put") + "} 1.0",
+                    "grpc_server_started_total{" + kv("Put") + "} 1",
                     "grpc_server_started_total{"
                             + kv("RangeStream").replace("unary", "server_stream")
-                            + "} 1.0",
-                    "grpc_server_handled_total{grpc_code=\"OK\"," + kv("Put") + "} 1.0",
-                    "grpc_server_handled_total{grpc_code=\"OutOfRange\"," + kv("Range") + "} 1.0",
+                            + "} 1",
+                    "grpc_server_handled_total{grpc_code=\"OK\"," + kv("Put") + "} 1",
+                    "grpc_server_handled_total{grpc_code=\"OutOfRange\"," + kv("Range") + "} 1",
                     "grpc_server_handling_seconds_bucket{" + kv("Put") + ",le=\"+Inf\"} 1");
             HttpResponse<String> response = fetch(space.address(), "/metrics");
             assertThat(response.headers().firstValue("Content-Type"))
@@ -91,11 +93,31 @@ class EtcdMonitoringTest {
         }
     }
 
+    @Test
+    void countsTheWatchersOfAllStreamsUntilTheyEnd() throws Exception {
+        var create =
+                WatchRequest.newBuilder()
+                        .setCreateRequest(WatchCreateRequest.getDefaultInstance())
+                        .build();
+        try (TestKeySpace space = new TestKeySpace(directory)) {
+            var first = WatchGrpc.newBlockingV2Stub(space.channel()).watch();
+            var second = WatchGrpc.newBlockingV2Stub(space.channel()).watch();
+            first.write(create);
+            first.write(create);
+            second.write(create);
+            awaitSeries(space.address(), "etcd_debugging_mvcc_watcher_total 3");
+
+            first.cancel("the test has no further use for it", null);
+
+            awaitSeries(space.address(), "etcd_debugging_mvcc_watcher_total 1");
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void watchOfALostClientCountsAsCanceled(boolean resets) throws Exception {
         String watch =
-                "grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\",grpc_type=\"bidi_stream\"} 1.0";
+                "grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\",grpc_type=\"bidi_stream\"} 1";
         try (TestKeySpace space = new TestKeySpace(directory);
                 ServerSocket proxy = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             ManagedChannel channel = TestKeySpace.connect(ANY_PORT.withPort(proxy.getLocalPort()));
@@ -128,9 +150,9 @@ class EtcdMonitoringTest {
             try (space) {
                 awaitSeries(
                         address,
-                        "etcd_server_has_leader 1.0",
-                        "etcd_server_is_leader 0.0",
-                        "etcd_server_leader_changes_seen_total 1.0");
+                        "etcd_server_has_leader 1",
+                        "etcd_server_is_leader 0",
+                        "etcd_server_leader_changes_seen_total 1");
                 assertThat(fetch(address, "/metrics").body()).doesNotContain("quota");
             }
 
@@ -142,9 +164,7 @@ class EtcdMonitoringTest {
                 channel.shutdownNow();
             }
             awaitSeries(
-                    address,
-                    "etcd_server_has_leader 0.0",
-                    "etcd_server_proposals_failed_total 1.0");
+                    address, "etcd_server_has_leader 0", "etcd_server_proposals_failed_total 1");
             assertThat(fetch(address, "/livez").body()).isEqualTo("ok\n");
             HttpResponse<String> readiness = fetch(address, "/readyz?exclude=serializable_read");
             assertThat(readiness.statusCode()).isEqualTo(503);

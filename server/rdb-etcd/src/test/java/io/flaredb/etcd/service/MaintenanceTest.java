@@ -102,6 +102,11 @@ class MaintenanceTest {
     }
 
     @Test
+    void hashOfAnEmptyKeySpaceDoesNotLookLikeAMissingField() {
+        assertThat(hashAt(1)).isNotZero();
+    }
+
+    @Test
     void activatedAlarmRejectsOnlyWritesThatAddData() {
         write("alarm", "1");
         assertThat(alarm(AlarmAction.ACTIVATE))

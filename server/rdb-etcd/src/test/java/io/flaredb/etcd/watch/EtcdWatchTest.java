@@ -506,6 +506,19 @@ class EtcdWatchTest {
     }
 
     @Test
+    void notifiesANewWatcherAtTheEndOfItsFirstInterval() {
+        EtcdWatchDispatcher dispatcher = dispatcher(TINY);
+        Client client = new Client(dispatcher);
+        client.watch(all().setProgressNotify(true));
+
+        dispatcher.loop().execute(client.stream::endInterval);
+
+        assertThat(client.untilProgress())
+                .extracting(WatchResponse::getWatchId)
+                .containsExactly(0L, -1L);
+    }
+
+    @Test
     void limitsTheQueuedRequestsOfAllStreams() throws Exception {
         EtcdWatchDispatcher dispatcher = dispatcher(TINY);
         CompletableFuture<Boolean> resumed = new CompletableFuture<>();
