@@ -3,6 +3,7 @@ package io.flaredb.fuzz.rpc;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.proto.AlarmMember;
 import io.flaredb.etcd.proto.AlarmRequest;
 import io.flaredb.etcd.proto.AuthGrpc;
@@ -16,14 +17,17 @@ import io.flaredb.etcd.proto.MaintenanceGrpc;
 import io.flaredb.etcd.proto.PutRequest;
 import io.flaredb.etcd.proto.RequestOp;
 import io.flaredb.etcd.proto.TxnRequest;
+import io.flaredb.etcd.proto.UserAddOptions;
 import io.flaredb.etcd.proto.WatchGrpc;
 import io.flaredb.fuzz.harness.Finding;
 import io.flaredb.net.HostAndPort;
 import io.flaredb.server.StoreServer;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -60,6 +64,7 @@ public class EtcdRpcTarget extends StoreRpcTarget {
                             .build());
 
     private @Nullable EtcdServer server;
+    private boolean isLockedOut;
 
     public EtcdRpcTarget(Path directory) {
         super(
@@ -77,6 +82,7 @@ public class EtcdRpcTarget extends StoreRpcTarget {
 
     @Override
     HostAndPort serve(StoreServer store) {
+        isLockedOut = false;
         server = EtcdServer.start(store, EtcdServer.DEFAULT_NAME, ANY_PORT);
         return address();
     }
@@ -92,8 +98,17 @@ public class EtcdRpcTarget extends StoreRpcTarget {
     }
 
     @Override
+    boolean needsRestart() {
+        return isLockedOut || super.needsRestart();
+    }
+
+    @Override
     List<Message> samples(MethodDescriptor<?, ?> method) {
-        return SampleRequests.of(method, VALUES);
+        Map<String, Object> values = new HashMap<>(VALUES);
+        // Without a password, few inputs spend 70 ms in bcrypt.
+        values.put("password", "");
+        values.put("options", UserAddOptions.newBuilder().setNoPassword(true).build());
+        return SampleRequests.of(method, values);
     }
 
     @Override
@@ -112,11 +127,11 @@ public class EtcdRpcTarget extends StoreRpcTarget {
                 switch (status.getCode()) {
                     case OUT_OF_RANGE, PERMISSION_DENIED, UNIMPLEMENTED -> true;
                     case DEADLINE_EXCEEDED, CANCELLED -> mayWait;
-                    // etcd reports the errors of locks and elections in this way.
+                    // etcd reports the errors of locks, elections and passwords in this way.
                     case UNKNOWN ->
                             String.valueOf(status.getDescription())
                                     .matches(
-                                            "(etcdserver|election|mutex): .*|\"leader\" field must be provided");
+                                            "(etcdserver|election|mutex|auth|bcrypt): .*|\"leader\" field must be provided");
                     default -> false;
                 };
         if (!isExpected) {
@@ -124,11 +139,29 @@ public class EtcdRpcTarget extends StoreRpcTarget {
         }
     }
 
-    /**
-     * Checks that the key space commits a write. Also clears alarms, and grants the samples' lease.
-     */
+    /** Checks that the key space commits a write, unless an input has enabled authentication. */
     @Override
     void checkServing() {
+        try {
+            clearAlarms();
+            var unused =
+                    LeaseGrpc.newBlockingStub(client().channel())
+                            .withDeadlineAfter(TIMEOUT)
+                            .leaseGrant(LeaseGrantRequest.newBuilder().setID(1).setTTL(60).build());
+        } catch (StatusRuntimeException e) {
+            Status status = e.getStatus();
+            isLockedOut =
+                    Objects.equals(
+                            status.getDescription(),
+                            EtcdError.USER_EMPTY.status().getDescription());
+            // The samples' lease may exist.
+            if (!isLockedOut && status.getCode() != Status.Code.FAILED_PRECONDITION) {
+                throw new Finding("key space unavailable", status.toString());
+            }
+        }
+    }
+
+    private void clearAlarms() {
         var maintenance =
                 MaintenanceGrpc.newBlockingStub(client().channel()).withDeadlineAfter(TIMEOUT);
         for (AlarmMember alarm :
@@ -140,22 +173,6 @@ public class EtcdRpcTarget extends StoreRpcTarget {
                                     .setMemberID(alarm.getMemberID())
                                     .setAlarm(alarm.getAlarm())
                                     .build());
-        }
-        Status grant =
-                client().call(
-                                LeaseGrpc.getLeaseGrantMethod(),
-                                List.of(
-                                        LeaseGrantRequest.newBuilder()
-                                                .setID(1)
-                                                .setTTL(60)
-                                                .build()
-                                                .toByteArray()),
-                                TIMEOUT,
-                                unused -> true)
-                        .status();
-        if (!grant.isOk()
-                && grant.getCode() != Status.Code.FAILED_PRECONDITION) { // the lease may exist
-            throw new Finding("key space unavailable", grant.toString());
         }
     }
 }

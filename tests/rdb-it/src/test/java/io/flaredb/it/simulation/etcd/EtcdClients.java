@@ -159,7 +159,7 @@ public final class EtcdClients {
         operations.addAll(Collections.nCopies(weight, operation));
     }
 
-    /** Starts the watches and the snapshots. */
+    /** Starts the watches, the snapshots and the changes of the policy. */
     public void start() {
         for (int i = world.random().nextInt(5); i > 0; i--) {
             WatchClient watch = new WatchClient(world, model, endpoints, generator);
@@ -170,6 +170,11 @@ public final class EtcdClients {
         if (world.chance(0.7)) {
             repeat(world.between(2 * SECOND, 20 * SECOND), snapshots::saveAnywhere);
             repeat(2 * SECOND, snapshots::rescue);
+        }
+        if (world.chance(0.5)) {
+            var auth = new AuthClients(world, model, endpoints, generator, requests);
+            add(2, 10, auth::sendRequest);
+            repeat(world.between(SECOND / 2, 4 * SECOND), auth::administer);
         }
         if (world.chance(0.25)) {
             endpoints.process.after(world.random().nextLong(50 * SECOND), this::writeHugeValues);
@@ -269,6 +274,6 @@ public final class EtcdClients {
 
     /** Checks what only the complete history shows. */
     public void check() {
-        requests.checkAtMostOnce();
+        requests.checkWrites();
     }
 }

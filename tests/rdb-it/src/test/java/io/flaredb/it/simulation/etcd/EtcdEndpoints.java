@@ -67,11 +67,18 @@ final class EtcdEndpoints {
 
     <Q, R> SimulatedCall<Q, R> call(
             EtcdPort port,
+            ModelCaller caller,
             MethodDescriptor<Q, R> method,
             long timeoutNanos,
             Consumer<R> onResponse) {
         return new SimulatedCall<>(
-                cluster.network, process, port, method, timeoutNanos, onResponse);
+                cluster.network,
+                process,
+                port,
+                caller.identity(cluster.world),
+                method,
+                timeoutNanos,
+                onResponse);
     }
 
     /** Runs a check when a call has ended. A future would swallow the exception of a check. */

@@ -1,8 +1,10 @@
 package io.flaredb.it.simulation.etcd;
 
 import com.google.protobuf.Message;
+import io.flaredb.etcd.auth.ReplicaChecks;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.PendingRevision;
+import io.flaredb.etcd.proto.AuthChangeResponse;
 import io.flaredb.etcd.proto.CompactionResponse;
 import io.flaredb.etcd.proto.DueWork;
 import io.flaredb.etcd.proto.KeySpaceRequest;
@@ -12,6 +14,7 @@ import io.flaredb.etcd.proto.LeaseGrantResponse;
 import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
 import io.flaredb.etcd.proto.LeaseKeepAliveResponse;
 import io.flaredb.etcd.proto.LeaseRevokeResponse;
+import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.it.simulation.world.World;
 import java.util.ArrayList;
@@ -30,8 +33,9 @@ final class EtcdModel {
      * A request that has been in the log.
      *
      * @param lease the lease that it has granted or renewed
+     * @param before the state in which it was executed
      */
-    record Execution(Message request, Reply reply, @Nullable ModelLease lease) {}
+    record Execution(Message request, Reply reply, @Nullable ModelLease lease, ModelState before) {}
 
     /** A point in time, at which a client has sent a request. */
     record Mark(int states, int executions, ModelState state, long nanos) {}
@@ -125,6 +129,7 @@ final class EtcdModel {
                             revoke(command.getLeaseRevoke().getID()),
                             null);
             case LEASE_RENEWAL -> command.getLeaseRenewal().getIdsList().forEach(this::renew);
+            case POLICY_CHANGE -> changePolicy(command.getPolicyChange(), stored);
             case DUE_WORK -> expire(command.getDueWork(), isLive);
             default -> world.fail("no client has sent " + command);
         }
@@ -146,7 +151,7 @@ final class EtcdModel {
     }
 
     private void record(Message request, Reply reply, @Nullable ModelLease lease) {
-        executions.add(new Execution(request, reply, lease));
+        executions.add(new Execution(request, reply, lease, states.getLast()));
     }
 
     private void write(Message request, KeySpaceState stored) {
@@ -176,6 +181,12 @@ final class EtcdModel {
                                     .toList());
         }
         state = state.withCurrent(result);
+    }
+
+    private void changePolicy(PolicyChange change, KeySpaceState stored) {
+        world.trace("model", "changes the policy: " + Reply.describe(change));
+        state = state.withPolicy(state.policy().after(change, ReplicaChecks.versionOf(stored)));
+        record(change, Reply.of(AuthChangeResponse.getDefaultInstance()), null);
     }
 
     private Reply compact(long revision) {

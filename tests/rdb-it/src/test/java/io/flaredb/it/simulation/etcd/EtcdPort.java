@@ -5,8 +5,12 @@ import static io.flaredb.it.simulation.world.World.SECOND;
 
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.EtcdServer;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
+import io.flaredb.etcd.proto.AuthChangeResponse;
+import io.flaredb.etcd.proto.KeySpaceRequest;
+import io.flaredb.etcd.proto.PolicyChange;
 import io.flaredb.etcd.proto.Retention;
 import io.flaredb.etcd.service.AutoCompactor;
 import io.flaredb.etcd.service.CallBinder;
@@ -27,18 +31,23 @@ import io.flaredb.it.simulation.cluster.SimulatedStore;
 import io.flaredb.it.simulation.world.SimulatedProcess;
 import io.flaredb.it.simulation.world.World;
 import io.flaredb.net.flow.Deadline;
+import io.flaredb.net.flow.Futures;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.admission.ResponseMemoryBudget;
 import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.request.RequestContext;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerMethodDefinition;
+import io.grpc.protobuf.ProtoUtils;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -46,6 +55,21 @@ import org.jspecify.annotations.Nullable;
 /** The etcd services of one incarnation of a store, as {@link EtcdServer} assembles them. */
 final class EtcdPort {
     static final Namespace NAMESPACE = EtcdServer.namespaceOf(EtcdServer.DEFAULT_NAME);
+
+    /**
+     * Replaces the Auth service, whose keys and salts are random. It ignores that a change has been
+     * made before.
+     */
+    static final MethodDescriptor<PolicyChange, AuthChangeResponse> CHANGE_POLICY =
+            MethodDescriptor.newBuilder(
+                            ProtoUtils.marshaller(PolicyChange.getDefaultInstance()),
+                            ProtoUtils.marshaller(AuthChangeResponse.getDefaultInstance()))
+                    .setType(MethodDescriptor.MethodType.UNARY)
+                    .setFullMethodName("simulation/ChangePolicy")
+                    .build();
+
+    private static final List<EtcdError> ALREADY_CHANGED =
+            List.of(EtcdError.USER_EXISTS, EtcdError.ROLE_EXISTS, EtcdError.PERMISSION_NOT_GRANTED);
 
     final SimulatedProcess process;
     final ScheduledExecutorService loop;
@@ -97,10 +121,29 @@ final class EtcdPort {
                 .flatMap(service -> service.bindService().getMethods().stream())
                 .forEach(method ->
                         methods.put(method.getMethodDescriptor().getFullMethodName(), method));
+        methods.put(
+                CHANGE_POLICY.getFullMethodName(),
+                ServerMethodDefinition.create(
+                        CHANGE_POLICY,
+                        binder.unary(
+                                (change, context) -> changePolicy(keySpace, change, context))));
         if (retention != null) {
             process.execute(() -> new AutoCompactor(keySpace, retention));
         }
         process.after(cluster.world.between(MILLISECOND, 20 * SECOND), this::isolate);
+    }
+
+    private static CompletableFuture<AuthChangeResponse> changePolicy(
+            KeySpaceClient keySpace, PolicyChange change, RequestContext context) {
+        return keySpace.execute(
+                        KeySpaceRequest.newBuilder().setPolicyChange(change).build(), context)
+                .handle((unused, error) -> {
+                    if (error != null
+                            && ALREADY_CHANGED.stream().noneMatch(each -> each.isCauseOf(error))) {
+                        throw new CompletionException(Futures.unwrap(error));
+                    }
+                    return AuthChangeResponse.getDefaultInstance();
+                });
     }
 
     private static EtcdWatchLimits watchLimits(World world) {

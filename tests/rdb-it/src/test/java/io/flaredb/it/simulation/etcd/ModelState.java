@@ -15,9 +15,10 @@ record ModelState(
         ModelRevision current,
         long compactRevision,
         SortedMap<Long, ModelLease> leases,
-        @Nullable ModelRevision undecided) {
+        @Nullable ModelRevision undecided,
+        ModelPolicy policy) {
     static final ModelState INITIAL =
-            new ModelState(ModelRevision.FIRST, -1, new TreeMap<>(), null);
+            new ModelState(ModelRevision.FIRST, -1, new TreeMap<>(), null, ModelPolicy.INITIAL);
 
     long revision() {
         return current.number();
@@ -28,21 +29,25 @@ record ModelState(
     }
 
     ModelState withCurrent(ModelRevision value) {
-        return new ModelState(value, compactRevision, leases, null);
+        return new ModelState(value, compactRevision, leases, null, policy);
     }
 
     ModelState withUndecided(ModelRevision value) {
-        return new ModelState(current, compactRevision, leases, value);
+        return new ModelState(current, compactRevision, leases, value, policy);
     }
 
     ModelState withCompactRevision(long value) {
-        return new ModelState(current, value, leases, undecided);
+        return new ModelState(current, value, leases, undecided, policy);
+    }
+
+    ModelState withPolicy(ModelPolicy value) {
+        return new ModelState(current, compactRevision, leases, undecided, value);
     }
 
     /** Adds a lease, or with null removes one. */
     ModelState withLease(long id, @Nullable ModelLease lease) {
         SortedMap<Long, ModelLease> changed = new TreeMap<>(leases);
         changed.compute(id, (unused, unused2) -> lease);
-        return new ModelState(current, compactRevision, changed, undecided);
+        return new ModelState(current, compactRevision, changed, undecided, policy);
     }
 }

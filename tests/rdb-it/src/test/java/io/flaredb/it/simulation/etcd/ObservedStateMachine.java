@@ -8,6 +8,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.internal.Namespace;
 import io.flaredb.etcd.apply.ApplyLimits;
 import io.flaredb.etcd.apply.EtcdStateMachine;
+import io.flaredb.etcd.mvcc.EtcdError;
+import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.mvcc.KeySpaceLayout;
 import io.flaredb.etcd.mvcc.MvccReader;
 import io.flaredb.etcd.mvcc.Payloads;
@@ -151,11 +153,21 @@ final class ObservedStateMachine implements StateMachineExtension {
 
     private void onFirstExecution(
             StorageBatch batch, Command.Extension command, CommandResult.Opaque result) {
-        if (Payloads.parse(
+        var response =
+                Payloads.parse(
                         KeySpaceResponse.parser(),
-                        ByteString.copyFrom(result.retained().unsafeArray()))
-                .getIsExpensive()) {
+                        ByteString.copyFrom(result.retained().unsafeArray()));
+        if (response.getIsAuthorizationOutdated()) {
+            world.reached("etcd write has an outdated authorization");
+            return; // the node authorizes the write again
+        }
+        if (response.getIsExpensive()) {
             return; // the node sends the write again
+        }
+        if (response.hasError()
+                && EtcdError.PERMISSION_DENIED.isCauseOf(new EtcdException(response.getError()))) {
+            world.reached("etcd lease has a forbidden key");
+            return; // the client checks the denial
         }
         var request =
                 Payloads.parse(

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -15,6 +16,7 @@ import io.flaredb.etcd.proto.LeaseGrpc;
 import io.flaredb.etcd.proto.LeaseKeepAliveRequest;
 import io.flaredb.etcd.proto.LeaseLeasesRequest;
 import io.flaredb.etcd.proto.LeaseLeasesResponse;
+import io.flaredb.etcd.proto.LeaseRevokeRequest;
 import io.flaredb.etcd.proto.LeaseStatus;
 import io.flaredb.etcd.proto.LeaseTimeToLiveRequest;
 import io.flaredb.etcd.proto.LeaseTimeToLiveResponse;
@@ -27,12 +29,14 @@ import io.grpc.MethodDescriptor;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Sends the requests of the KV and Lease services, and compares each reply with the model. */
 final class RequestClient {
@@ -44,20 +48,38 @@ final class RequestClient {
      *
      * @param maxExecutions 0 if the error has promised that it had no effect
      */
-    private record Ended(Message request, EtcdModel.Mark sent, int maxExecutions) {}
+    private record Ended(
+            Message request, ModelCaller caller, EtcdModel.Mark sent, int maxExecutions) {}
 
     private final World world;
     private final EtcdModel model;
     private final EtcdEndpoints endpoints;
-    private final List<Ended> ended = new ArrayList<>();
+    private final ModelCaller caller;
+    private final List<Ended> ended;
     private final double deadlineShare;
-    private long lastNumber;
 
+    /** Creates a client that calls as root. */
     RequestClient(World world, EtcdModel model, EtcdEndpoints endpoints) {
+        this(world, model, endpoints, ModelCaller.ROOT, new ArrayList<>());
+    }
+
+    private RequestClient(
+            World world,
+            EtcdModel model,
+            EtcdEndpoints endpoints,
+            ModelCaller caller,
+            List<Ended> ended) {
         this.world = world;
         this.model = model;
         this.endpoints = endpoints;
+        this.caller = caller;
+        this.ended = ended;
         this.deadlineShare = world.random().nextDouble();
+    }
+
+    /** Returns a client with other credentials. {@link #checkWrites} includes its writes. */
+    RequestClient as(ModelCaller other) {
+        return new RequestClient(world, model, endpoints, other, ended);
     }
 
     /** Reads a key without a deadline. Fails unless it gets a response. */
@@ -87,7 +109,7 @@ final class RequestClient {
                 : merged.build();
     }
 
-    /** Sends a put, a deletion, a transaction, a compaction or a revocation. */
+    /** Sends a put, a deletion, a transaction, a compaction, a revocation or a policy change. */
     @SuppressWarnings("unchecked") // a builder creates the type of its message
     <Q extends Message> CompletableFuture<?> write(
             MethodDescriptor<Q, ? extends Message> method, Q untagged) {
@@ -104,11 +126,10 @@ final class RequestClient {
                 method,
                 request,
                 (reply, sent) -> {
-                    ended.add(
-                            new Ended(
-                                    request,
-                                    sent,
-                                    EtcdEndpoints.REJECTIONS.contains(reply) ? 0 : 1));
+                    boolean isRejected =
+                            EtcdEndpoints.REJECTIONS.contains(reply)
+                                    || ModelCaller.DENIALS.contains(reply);
+                    ended.add(new Ended(request, caller, sent, isRejected ? 0 : 1));
                     if (request instanceof TxnRequest
                             && model.executionsSince(sent, request).isEmpty()) {
                         checkRead(request, reply, sent);
@@ -143,6 +164,7 @@ final class RequestClient {
                     var call =
                             endpoints.call(
                                     port,
+                                    caller,
                                     LeaseGrpc.getLeaseKeepAliveMethod(),
                                     0,
                                     response -> {
@@ -259,14 +281,15 @@ final class RequestClient {
 
     private <Q extends Message, R extends Message> CompletableFuture<?> call(
             MethodDescriptor<Q, R> method, Q request, long timeoutNanos, Consumer<Reply> check) {
-        String name = "#" + ++lastNumber + " " + method.getBareMethodName();
+        String name =
+                "#" + world.nextSequence() + " " + method.getBareMethodName() + " of " + caller;
         List<R> responses = new ArrayList<>();
         return endpoints
                 .choose()
                 .thenCompose(port -> {
                     endpoints.process.trace(
                             name + " to " + port.process.host() + ": " + Reply.describe(request));
-                    var call = endpoints.call(port, method, timeoutNanos, responses::add);
+                    var call = endpoints.call(port, caller, method, timeoutNanos, responses::add);
                     call.send(request);
                     call.halfClose();
                     return endpoints
@@ -302,11 +325,19 @@ final class RequestClient {
                 request instanceof TxnRequest txn
                         ? txn.getSuccessCount() + txn.getFailureCount() == 0
                         : ((RangeRequest) request).getSerializable();
+        if (isSerializable && reply.equals(Reply.of(EtcdError.AUTH_OLD_REVISION))) {
+            return; // the port has learned of a policy from one replica, and read it from another
+            // that lags
+        }
         checkAnyOf(
                 request,
                 reply,
                 isSerializable ? model.allStates() : model.statesSince(sent),
                 state -> {
+                    Reply denial = caller.denial(state, /* accessesKeys= */ true);
+                    if (denial != null) {
+                        return denial;
+                    }
                     ModelTxn txn = model.newTxn(state);
                     Reply expected = txn.execute(request);
                     return txn.result().number() == state.revision()
@@ -316,8 +347,25 @@ final class RequestClient {
     }
 
     private void checkExecuted(Message request, Reply reply, EtcdModel.Mark sent) {
+        if (ModelCaller.DENIALS.contains(reply)) {
+            // A lease may still have keys that a pending write deletes.
+            boolean mayAccessKeys = !(request instanceof LeaseGrantRequest);
+            checkAnyOf(
+                    request,
+                    reply,
+                    model.statesSince(sent),
+                    state ->
+                            Objects.requireNonNullElse(
+                                    caller.denial(state, mayAccessKeys),
+                                    new Reply(null, "a log entry")));
+            return;
+        }
         List<EtcdModel.Execution> executions = model.executionsSince(sent, request);
-        checkAnyOf(request, reply, executions, EtcdModel.Execution::reply);
+        checkAnyOf(
+                request,
+                reply,
+                executions,
+                each -> Objects.requireNonNullElse(denial(caller, each), each.reply()));
         // Of several equal requests, the last one was executed no earlier than that of this client.
         executions.reversed().stream()
                 .filter(each -> each.reply().equals(reply))
@@ -326,15 +374,29 @@ final class RequestClient {
                 .ifPresent(lease -> lease.onAcknowledged(sent.nanos()));
     }
 
+    /** Returns the denial that should have prevented an execution, or null. */
+    private static @Nullable Reply denial(ModelCaller sender, EtcdModel.Execution execution) {
+        ModelState state = execution.before();
+        return sender.denial(
+                state,
+                switch (execution.request()) {
+                    case LeaseGrantRequest unused -> false;
+                    case LeaseRevokeRequest revocation ->
+                            !state.current().keysOfLease(revocation.getID()).isEmpty();
+                    default -> true;
+                });
+    }
+
     private <T> void checkAnyOf(
             Message request, Reply reply, List<T> candidates, Function<T, Reply> expected) {
         if (!EtcdEndpoints.isTransient(reply)
                 && candidates.stream().map(expected).noneMatch(reply::equals)) {
             world.fail(
-                    "%s {%s} returns {%s}, but the model allows %s"
+                    "%s {%s} of %s returns {%s}, but the model allows %s"
                             .formatted(
                                     request.getDescriptorForType().getName(),
                                     Reply.describe(request),
+                                    caller,
                                     reply,
                                     candidates.stream()
                                             .map(expected)
@@ -344,16 +406,25 @@ final class RequestClient {
         }
     }
 
-    /** Checks that no write was applied twice, or after its rejection. Call it at the end. */
-    void checkAtMostOnce() {
+    /**
+     * Checks that no write was applied twice, after its rejection, or without permission. Call it
+     * at the end.
+     */
+    void checkWrites() {
         for (Ended write : ended) {
-            int executions = model.executionsSince(write.sent(), write.request()).size();
-            if (executions > write.maxExecutions()) {
+            List<EtcdModel.Execution> executions =
+                    model.executionsSince(write.sent(), write.request());
+            if (executions.stream().anyMatch(each -> denial(write.caller(), each) != null)) {
+                world.fail(
+                        "{%s} of %s was executed without permission"
+                                .formatted(Reply.describe(write.request()), write.caller()));
+            }
+            if (executions.size() > write.maxExecutions()) {
                 world.fail(
                         "{%s} was executed %d times; the maximum is %d"
                                 .formatted(
                                         Reply.describe(write.request()),
-                                        executions,
+                                        executions.size(),
                                         write.maxExecutions()));
             }
         }

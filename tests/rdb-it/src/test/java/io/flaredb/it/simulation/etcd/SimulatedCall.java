@@ -7,6 +7,7 @@ import com.google.protobuf.Descriptors;
 import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.it.simulation.world.SimulatedNetwork;
 import io.flaredb.it.simulation.world.SimulatedProcess;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.memory.ResponseWriter;
 import io.grpc.Context;
 import io.grpc.Metadata;
@@ -55,6 +56,7 @@ final class SimulatedCall<Q, R> {
             SimulatedNetwork network,
             SimulatedProcess client,
             EtcdPort port,
+            CallerIdentity caller,
             MethodDescriptor<Q, R> method,
             long timeoutNanos,
             Consumer<R> onResponse) {
@@ -65,7 +67,7 @@ final class SimulatedCall<Q, R> {
         this.onResponse = onResponse;
         this.toServer = new Direction(client, port.process);
         this.toClient = new Direction(port.process, client);
-        toServer.send(() -> server.start(timeoutNanos));
+        toServer.send(() -> server.start(caller, timeoutNanos));
         if (timeoutNanos > 0) {
             client.after(timeoutNanos, this::cancel);
         }
@@ -153,7 +155,8 @@ final class SimulatedCall<Q, R> {
         private boolean hasEnded;
         private boolean isCancelled;
 
-        void start(long timeoutNanos) {
+        void start(CallerIdentity caller, long timeoutNanos) {
+            context = caller.attachTo(context);
             if (timeoutNanos > 0) {
                 var ticker =
                         new io.grpc.Deadline.Ticker() {

@@ -72,6 +72,7 @@ final class SnapshotSaver {
         var call =
                 endpoints.call(
                         port,
+                        ModelCaller.ROOT,
                         MaintenanceGrpc.getSnapshotMethod(),
                         0,
                         response ->

@@ -101,7 +101,13 @@ final class WatchClient {
         Connection(EtcdPort port) {
             this.port = port;
             name = "watch stream " + world.nextSequence() + " to " + port.process.host();
-            call = endpoints.call(port, WatchGrpc.getWatchMethod(), 0, this::onResponse);
+            call =
+                    endpoints.call(
+                            port,
+                            ModelCaller.ROOT,
+                            WatchGrpc.getWatchMethod(),
+                            0,
+                            this::onResponse);
             watchers.forEach(this::create);
             endpoints.whenClosed(call, this::onClosed);
         }
