@@ -39,7 +39,7 @@ public final class KeySpaceAccess {
     /** Each further attempt follows another withdrawal of access. */
     private static final int MAX_ATTEMPTS = 256;
 
-    /** The first load that a call shares may have started before the version that it needs. */
+    /** A load may have started before the version that a call needs, or reach a lagging replica. */
     private static final int MAX_LOADS = 3;
 
     private static final RequestContext LOAD = KeySpaceClient.asNode(Duration.ofSeconds(5));
@@ -230,16 +230,12 @@ public final class KeySpaceAccess {
             return running.thenCompose(unused -> catchUp(version, route, attempt + 1));
         }
         return Futures.started(() -> route.send(READ_POLICY, LOAD))
-                .thenAccept(response -> {
-                    update(response.getPolicyVersion(), response.getPolicy());
-                    if (policy().isOlderThan(version)) { // another replica has responded
-                        throw EtcdError.AUTH_OLD_REVISION.exception();
-                    }
-                })
+                .thenAccept(response -> update(response.getPolicyVersion(), response.getPolicy()))
                 .whenComplete((unused, unused2) -> {
                     load.set(null);
                     own.complete(true);
-                });
+                })
+                .thenCompose(unused -> catchUp(version, route, attempt + 1));
     }
 
     private synchronized void update(PolicyVersion version, AuthPolicy stored) {

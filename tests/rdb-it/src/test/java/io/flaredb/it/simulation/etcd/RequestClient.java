@@ -7,7 +7,6 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.etcd.mvcc.EtcdError;
 import io.flaredb.etcd.mvcc.RangeQuery;
 import io.flaredb.etcd.proto.KVGrpc;
 import io.flaredb.etcd.proto.LeaseGrantRequest;
@@ -325,10 +324,6 @@ final class RequestClient {
                 request instanceof TxnRequest txn
                         ? txn.getSuccessCount() + txn.getFailureCount() == 0
                         : ((RangeRequest) request).getSerializable();
-        if (isSerializable && reply.equals(Reply.of(EtcdError.AUTH_OLD_REVISION))) {
-            return; // the port has learned of a policy from one replica, and read it from another
-            // that lags
-        }
         checkAnyOf(
                 request,
                 reply,
