@@ -65,6 +65,9 @@ public final class KeySpaceClient {
      */
     private final AtomicLong term = new AtomicLong();
 
+    /** The highest revision of any response, which a serializable read must not fall behind. */
+    private final AtomicLong returnedRevision = new AtomicLong();
+
     private final AtomicLong refreshedRevision = new AtomicLong();
     private final AtomicLong failedWrites = new AtomicLong();
 
@@ -270,7 +273,40 @@ public final class KeySpaceClient {
 
     private CompletableFuture<KeySpaceResponse> sendToAnyReplica(
             KeySpaceRequest read, RequestContext context) {
-        return send(read, ANY_REPLICA, context).thenApply(this::unwrap);
+        long minRevision = returnedRevision.get();
+        var local = send(read, ANY_REPLICA, context).thenApply(this::unwrap);
+        if (!read.hasRange() && !read.hasTxn()) {
+            return local;
+        }
+        return local.handle((response, error) ->
+                        error == null
+                                ? response.getRevision() < minRevision
+                                : EtcdError.FUTURE_REVISION.isCauseOf(error))
+                .thenCompose(isBehind ->
+                        isBehind && (knowsLeader() || !hasReplica())
+                                ? repeatOnLeader(read, context, local)
+                                : local);
+    }
+
+    /**
+     * A member of etcd has applied every revision that it has returned, and STM clients rely on
+     * that. This node returns the leader's responses, so its replica may be behind them.
+     */
+    private CompletableFuture<KeySpaceResponse> repeatOnLeader(
+            KeySpaceRequest read,
+            RequestContext context,
+            CompletableFuture<KeySpaceResponse> outdated) {
+        return sendToLeader(read, context)
+                .exceptionallyCompose(error -> {
+                    Status.Code code = Status.fromThrowable(error).getCode();
+                    if (code != Status.Code.UNAVAILABLE && code != Status.Code.CANCELLED) {
+                        return CompletableFuture.failedFuture(error);
+                    }
+                    if (!hasReplica()) {
+                        returnedRevision.set(0); // or each read of an outage would wait
+                    }
+                    return outdated;
+                });
     }
 
     private CompletableFuture<ExtensionResponse> send(
@@ -369,6 +405,7 @@ public final class KeySpaceClient {
         if (response.hasError()) {
             throw new EtcdException(response.getError());
         }
+        returnedRevision.accumulateAndGet(response.getRevision(), Math::max);
         return response;
     }
 
