@@ -1,6 +1,5 @@
 package io.flaredb.etcd.auth;
 
-import com.google.common.base.Ticker;
 import com.google.common.cache.Cache;
 import com.google.common.cache.CacheBuilder;
 import com.google.common.hash.Hashing;
@@ -11,19 +10,17 @@ import java.net.URLDecoder;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.time.Duration;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Issues and verifies the tokens of one key space. A token is signed with a key of the policy, so
- * every node accepts it without a replicated session. As in etcd, it expires on each node that has
- * not seen it for five minutes. Thread-safe.
+ * every node accepts it without a replicated session, until its user's password or that key
+ * changes. Thread-safe.
  */
 public final class Tokens {
-    public static final Duration MAX_IDLE_TIME = Duration.ofMinutes(5);
-    private static final int MAX_IN_USE = 65_536;
+    private static final int MAX_VERIFIED = 16_384;
 
     /** The user, the policy number, the time of issue in milliseconds, and the signature. */
     private static final Pattern FORMAT =
@@ -33,23 +30,11 @@ public final class Tokens {
     private record Claims(String user, long policyNumber, ByteString key, long versionBase) {}
 
     private final TimeSource clock;
-    private final Cache<String, Claims> inUse;
+    private final Cache<String, Claims> verified =
+            CacheBuilder.newBuilder().maximumSize(MAX_VERIFIED).build();
 
     public Tokens(TimeSource clock) {
         this.clock = clock;
-        Ticker ticker =
-                new Ticker() {
-                    @Override
-                    public long read() {
-                        return clock.nanoTime();
-                    }
-                };
-        inUse =
-                CacheBuilder.newBuilder()
-                        .ticker(ticker)
-                        .expireAfterAccess(MAX_IDLE_TIME)
-                        .maximumSize(MAX_IN_USE)
-                        .build();
     }
 
     /** Returns a new token. The policy must be enabled. */
@@ -104,22 +89,20 @@ public final class Tokens {
     private @Nullable Claims verify(String id, Policy policy) {
         ByteString key = policy.stored().getTokenKey();
         long versionBase = policy.version().getVersionBase();
-        Claims known = inUse.getIfPresent(id);
+        Claims known = verified.getIfPresent(id);
         if (known != null) {
             return known.key().equals(key) && known.versionBase() == versionBase ? known : null;
         }
         Matcher parts = FORMAT.matcher(id);
         if (key.isEmpty()
                 || !parts.matches()
-                || clock.currentTimeMillis() - Long.parseLong(parts.group(4))
-                        > MAX_IDLE_TIME.toMillis()
                 || !MessageDigest.isEqual(
                         bytesOf(id), bytesOf(idOf(sign(parts.group(1), policy))))) {
             return null;
         }
         String user = URLDecoder.decode(parts.group(2), StandardCharsets.UTF_8);
         Claims claims = new Claims(user, Long.parseLong(parts.group(3)), key, versionBase);
-        inUse.put(id, claims);
+        verified.put(id, claims);
         return claims;
     }
 

@@ -46,7 +46,7 @@ public final class EtcdMetrics implements AutoCloseable {
             """
             # HELP etcd_debugging_mvcc_watcher_total Watchers on this node
             # TYPE etcd_debugging_mvcc_watcher_total gauge
-            etcd_debugging_mvcc_watcher_total\s\
+            etcd_debugging_mvcc_watcher_total %s
             """;
 
     private static final Duration[] FSYNC_BUCKETS =
@@ -149,7 +149,7 @@ public final class EtcdMetrics implements AutoCloseable {
             }
             // Scripts compare the values with whole numbers as etcd prints them.
             String series = registry.scrape().replace(".0\n", "\n");
-            return HttpReply.metrics(series + WATCHERS + watchers.getAsInt() + "\n");
+            return HttpReply.metrics(series + WATCHERS.formatted(watchers.getAsInt()));
         }
     }
 

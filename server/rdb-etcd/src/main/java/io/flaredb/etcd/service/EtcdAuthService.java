@@ -58,6 +58,12 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
     private static final Duration KEY_PROPAGATION_TIME =
             POLL_INTERVAL.plus(KeySpaceClient.REFRESH_TIMEOUT);
     private static final RequestContext CONFIRMATION = KeySpaceClient.asNode(Duration.ofSeconds(3));
+
+    /** After etcd's own error, a client would continue without its password. */
+    private static final Status DISABLED =
+            Status.FAILED_PRECONDITION.withDescription(
+                    "flaredb: authentication is disabled, so this port admits only the cluster's users; run 'etcdctl auth enable' with the certificate of a cluster administrator");
+
     private static final Status NO_PASSWORD =
             Status.UNKNOWN.withDescription(
                     "auth: authentication failed, password was given for no password user");
@@ -177,7 +183,10 @@ public final class EtcdAuthService implements BindableService, AutoCloseable {
             throw EtcdError.AUTH_NOT_ENABLED.exception();
         }
         User user = policy.find(request.getName());
-        if (user == null || !policy.isEnabled()) {
+        if (user != null && !policy.isEnabled()) {
+            throw new EtcdException(DISABLED);
+        }
+        if (user == null) {
             // The name is not logged, because a user may have swapped it with the password.
             throw loginFailure(context.caller(), "the user is unknown, or its token is invalid");
         }

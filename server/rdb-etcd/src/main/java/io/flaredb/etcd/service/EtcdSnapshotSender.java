@@ -3,7 +3,6 @@ package io.flaredb.etcd.service;
 import com.google.common.hash.Hasher;
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
-import io.flaredb.etcd.auth.Tokens;
 import io.flaredb.etcd.mvcc.EtcdException;
 import io.flaredb.etcd.proto.ResponseHeader;
 import io.flaredb.etcd.proto.SnapshotRequest;
@@ -23,7 +22,6 @@ import java.nio.channels.ClosedByInterruptException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
-import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -70,18 +68,6 @@ public final class EtcdSnapshotSender
         call.setOnCancelHandler(() -> task.cancel(true));
         call.setOnCloseHandler(() -> task.cancel(true));
         keySpace.scheduler().virtualThreads("etcd-snapshot").execute(task);
-        keepTokenInUse(transfer.caller, task);
-    }
-
-    /** The caller is checked again when the file is complete, which may take long. */
-    private void keepTokenInUse(CallerIdentity caller, Future<?> task) {
-        if (!task.isDone()) {
-            var unused =
-                    keySpace.access().tokens().userOf(caller.tokenId(), keySpace.access().policy());
-            keySpace.scheduler()
-                    .delayedExecutor(Tokens.MAX_IDLE_TIME.dividedBy(5))
-                    .execute(() -> keepTokenInUse(caller, task));
-        }
     }
 
     /** The file is unlinked at once. Until then, another call must not empty the directory. */

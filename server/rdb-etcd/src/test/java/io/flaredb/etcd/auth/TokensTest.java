@@ -36,16 +36,10 @@ class TokensTest {
     }
 
     @Test
-    void tokenExpiresWhereItIsNotInUse() {
-        for (int i = 0; i < 3; i++) {
-            assertThat(tokens.userOf(id, POLICY)).isEqualTo(APP);
-            nowMillis.addAndGet(TimeUnit.MINUTES.toMillis(4));
-        }
-        assertThat(new Tokens(clock).userOf(id, POLICY)).isNull();
+    void oldTokenIsValidOnANodeThatHasNeverSeenIt() {
+        nowMillis.addAndGet(TimeUnit.DAYS.toMillis(100));
 
-        nowMillis.addAndGet(TimeUnit.MINUTES.toMillis(2));
-
-        assertThat(tokens.userOf(id, POLICY)).isNull();
+        assertThat(new Tokens(clock).userOf(id, POLICY)).isEqualTo(APP);
     }
 
     @Test

@@ -495,7 +495,7 @@ class EtcdAccessTest {
     }
 
     @Test
-    void portWithTheNodesTlsNeverOpensToCallersWithoutCredentials() {
+    void portWithTheNodesTlsNeverOpensToCallersWithoutCredentials() throws Exception {
         HostAndPort anyPort = new HostAndPort("127.0.0.1", 0);
         try (EtcdServer first = EtcdServer.start(space.cluster().store(), "users", anyPort);
                 EtcdServer second = EtcdServer.start(forwardingStore, "users", anyPort)) {
@@ -510,7 +510,8 @@ class EtcdAccessTest {
             assertDenied(() -> alice.addUser("root"));
             root.addUser("root");
             root.addOwnerOfPrefix("alice");
-            assertThatThrownBy(() -> stranger.logIn("root")).hasMessage(AUTH_FAILED);
+            assertThatThrownBy(() -> stranger.logIn("root"))
+                    .hasMessageContaining("authentication is disabled");
             alice.put("app/a");
 
             root.enableAuth();
@@ -530,6 +531,9 @@ class EtcdAccessTest {
             root.disableAuth();
 
             assertThatThrownBy(() -> user.put("alice/a")).hasMessage(INVALID_TOKEN);
+            var watch = WatchGrpc.newBlockingV2Stub(user.channel()).watch();
+            assertThat(watch.read().getCancelReason()).endsWith("etcdserver: invalid auth token");
+            assertThatThrownBy(watch::read).hasMessage(INVALID_TOKEN);
             assertThatThrownBy(() -> stranger.put("alice/a")).hasMessage(NO_USER);
             alice.put("app/a");
         }
