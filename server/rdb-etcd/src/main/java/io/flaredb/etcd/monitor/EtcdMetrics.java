@@ -41,14 +41,6 @@ public final class EtcdMetrics implements AutoCloseable {
 
     private static final KeySpaceResponse NO_STATUS = KeySpaceResponse.getDefaultInstance();
 
-    /** The registry would remove the suffix {@code _total} from the name of a gauge. */
-    private static final String WATCHERS =
-            """
-            # HELP etcd_debugging_mvcc_watcher_total Watchers on this node
-            # TYPE etcd_debugging_mvcc_watcher_total gauge
-            etcd_debugging_mvcc_watcher_total %s
-            """;
-
     private static final Duration[] FSYNC_BUCKETS =
             IntStream.range(0, 14)
                     .mapToObj(i -> Duration.ofMillis(1L << i))
@@ -149,7 +141,15 @@ public final class EtcdMetrics implements AutoCloseable {
             }
             // Scripts compare the values with whole numbers as etcd prints them.
             String series = registry.scrape().replace(".0\n", "\n");
-            return HttpReply.metrics(series + WATCHERS.formatted(watchers.getAsInt()));
+            // The registry would remove the suffix _total from the name of a gauge.
+            return HttpReply.metrics(
+                    series
+                            + """
+                            # HELP etcd_debugging_mvcc_watcher_total Watchers on this node
+                            # TYPE etcd_debugging_mvcc_watcher_total gauge
+                            etcd_debugging_mvcc_watcher_total %s
+                            """
+                                    .formatted(watchers.getAsInt()));
         }
     }
 

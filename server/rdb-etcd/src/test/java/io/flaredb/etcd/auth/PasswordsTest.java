@@ -37,7 +37,7 @@ class PasswordsTest {
     private CompletableFuture<Boolean> queue(ByteString password, int host) {
         CompletableFuture<Boolean> result = passwords.matches(password, HASH, from(host));
         while (threads.getLast().getState() != Thread.State.WAITING) {
-            Thread.yield();
+            Thread.onSpinWait();
         }
         return result;
     }

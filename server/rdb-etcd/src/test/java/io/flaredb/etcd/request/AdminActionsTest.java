@@ -32,8 +32,9 @@ class AdminActionsTest {
                 Bytes.wrap(EtcdError.FUTURE_REVISION.exception().toResponse().toByteArray());
 
         AuditEntry entry =
-                Objects.requireNonNull(audit)
-                        .apply(new CommandResult.Opaque(response, Bytes.EMPTY));
+                Objects.requireNonNull(
+                        Objects.requireNonNull(audit)
+                                .apply(new CommandResult.Opaque(response, Bytes.EMPTY)));
 
         assertThat(entry.operation()).isEqualTo("EtcdCompact");
         assertThat(entry.arguments()).isEqualTo("key_space=events revision=7");
