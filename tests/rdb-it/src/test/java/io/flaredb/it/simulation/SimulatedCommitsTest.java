@@ -271,7 +271,10 @@ class SimulatedCommitsTest extends SimulatedScenario {
         Map<String, CompletableFuture<?>> puts = new TreeMap<>();
         Stream.of(keys).forEach(key -> puts.put(key, plainPut(key)));
         cluster.world.run(SECOND / 2);
-        return puts.keySet().stream().filter(key -> !puts.get(key).isDone()).toList();
+        return puts.entrySet().stream()
+                .filter(put -> !put.getValue().isDone())
+                .map(Map.Entry::getKey)
+                .toList();
     }
 
     @ParameterizedTest

@@ -83,7 +83,7 @@ final class AuthClients {
         PolicyChange.Builder change = setup.isEmpty() ? nextChange() : setup.getFirst();
         root.write(EtcdPort.CHANGE_POLICY, change.build())
                 .thenRun(() -> {
-                    setup.remove(change);
+                    setup.removeIf(each -> each == change);
                     var unused =
                             CompletableFuture.allOf(
                                     root.write(KVGrpc.getPutMethod(), generator.put()),
