@@ -139,7 +139,7 @@ class EtcdAuthTest {
         assertThatThrownBy(() -> remote.put("after")).hasMessage(NO_USER);
         assertThatThrownBy(() -> remote.withToken("guess").put("after")).hasMessage(INVALID_TOKEN);
         assertThatThrownBy(() -> remote.logIn("app", "wrong")).hasMessage(AUTH_FAILED);
-        assertThatThrownBy(() -> remote.logIn("nobody")).hasMessage(AUTH_FAILED);
+        assertThatThrownBy(() -> remote.logIn("unknown")).hasMessage(AUTH_FAILED);
         assertThat(remote.auth().authStatus(AuthStatusRequest.getDefaultInstance()).getEnabled())
                 .isTrue();
     }
